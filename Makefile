@@ -61,10 +61,10 @@ demo: build ## Produce 20,000 events to three brokers, kill a leader and verify 
 	@$(GO) build -o bin/demo ./scripts/demo
 	@./bin/demo -flotilla bin/flotilla
 
-streams: build bin/streams/lib ## Stream processing with Kafka Streams, exactly once while workers and brokers die (needs Java and Maven)
+streams: build bin/streams/lib ## Stream processing with Kafka Streams, exactly once while workers and brokers die; PROTOCOL=classic (needs Java and Maven)
 	@javac -cp 'bin/streams/lib/*' -d bin/streams/classes scripts/verify/streams/Delays.java
 	@$(GO) build -o bin/streams/streams ./scripts/verify/streams
-	@./bin/streams/streams -flotilla bin/flotilla -classpath 'bin/streams/classes:bin/streams/lib/*'
+	@./bin/streams/streams -flotilla bin/flotilla -classpath 'bin/streams/classes:bin/streams/lib/*' $(if $(PROTOCOL),-protocol $(PROTOCOL))
 
 bin/streams/lib: scripts/verify/streams/pom.xml
 	@for t in java javac mvn; do command -v $$t >/dev/null || { echo "make streams needs $$t"; exit 1; }; done

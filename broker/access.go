@@ -7,6 +7,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/streamsgroup"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy/translate"
 	"github.com/flotilla-log/flotilla/broker/secure"
 	"github.com/flotilla-log/flotilla/proto/feature"
@@ -51,7 +52,7 @@ func (named) Before(c *ops.Call) error {
 		c.Context = admin.WithCaller(c.Context, *c.Caller())
 	case ops.JoinGroup, ops.SyncGroup, ops.JoinAndSync, ops.ConsumerHeartbeat, ops.CommitOffsets, ops.ResetOffsets,
 		ops.InitTransactions, ops.AddPartitions, ops.AddGroup, ops.CommitTransactionOffsets, ops.EndTransaction,
-		ops.AbortTransaction, ops.LeaveGroup, ops.DeleteGroup, ops.DeleteOffsets:
+		ops.AbortTransaction, ops.LeaveGroup, ops.DeleteGroup, ops.DeleteOffsets, streamsgroup.OpHeartbeat:
 		c.Context = pool.WithUser(c.Context, c.Caller().Principal)
 	}
 	return nil

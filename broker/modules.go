@@ -54,7 +54,7 @@ func (b *Broker) openModules(context.Context) error {
 
 // startModules runs after the replicas open, so that the modules stop while their replicas still work.
 func (b *Broker) startModules(context.Context) error {
-	b.moduleOperations = b.modules.Start()
+	b.moduleOperations = ops.With(b.modules.Start(), b.groups.StreamsOperations())
 	b.closers = append(b.closers, b.modules.Stop)
 	b.reconciler = reconcile.New(b.moduleHost)
 	b.bindReleased()

@@ -84,7 +84,7 @@ Routing/ListExchanges Routing/ListBindings Routing/ListRoutedQueues Routing/List
 Routing/ExportDefinitions Routing/ImportDefinitions
 ShareFetch ShareAcknowledge DescribeShareGroupOffsets QueueAdmin/Redrive QueueManagement/MoveMessages
 	Queues/Send Queues/Receive Queues/Take Queues/Settle
-Queues/Count Queues/Browse Queues/ListSubscribers
+Queues/Count Queues/Browse Queues/ListSubscribers StreamsGroupHeartbeat StreamsGroupDescribe
 `
 
 // auditLog reads the lines of a broker's audit log.

@@ -99,6 +99,10 @@ func (g *group) describeMember(m *member) api.GroupMember {
 		MemberID: m.id, InstanceID: m.instanceID, ClientID: m.clientID, ClientHost: m.clientHost, SessionTimeout: m.session(),
 		Metadata: slices.Clone(m.metadata(g.protocol)),
 	}
+	if g.streams() {
+		g.describeTasks(m, &gm)
+		return gm
+	}
 	if g.newer {
 		m.describeNewer(codecOf(g.id), &gm)
 		return gm

@@ -12,19 +12,25 @@ import (
 
 // A checkpoint is all groups, sorted by name, in the codec's terms:
 //
-//	byte     version (2, or 1 if no offset that waits for a transaction has an order of its own)
+//	byte     version: 3 with a streams group, else 2 if an offset that waits for a transaction has an order of its
+//	         own, else 1
 //	uvarint  number of groups; each: uvarint length, fields
 //
 // Equal states give equal bytes.
-const checkpointVersion = 2
+const (
+	orderedCheckpoint = 2
+	checkpointVersion = 3
+)
 
 func encodeCheckpoint(groups map[string]*group, expectedBytes int64) []byte {
 	b := append(make([]byte, 0, expectedBytes), 1)
 	b = wire.PutUint(b, uint64(len(groups)))
 	var scratch []byte
 	for _, id := range slices.Sorted(maps.Keys(groups)) {
-		if groups[id].ordered() {
+		if groups[id].streams() {
 			b[0] = checkpointVersion
+		} else if groups[id].ordered() {
+			b[0] = max(b[0], orderedCheckpoint)
 		}
 		scratch = putGroup(scratch[:0], groups[id])
 		b = wire.PutBytes(b, scratch)

@@ -151,6 +151,10 @@ func payloadOf(ev Event) []byte {
 		return putOwned(wire.PutStrings(b, e.Group, e.MemberID), e.Owned)
 	case *Target:
 		return e.payload()
+	case *streamsHeartbeat:
+		return e.payload()
+	case *streamsTarget:
+		return e.payload()
 	case *RevokeDeadline:
 		return wire.PutInt(wire.PutStrings(b, e.Group, e.MemberID), int64(e.Epoch))
 	}
@@ -254,6 +258,10 @@ func (r *reader) payload(kind eventKind) Event {
 		return &Advance{Group: r.Str(), MemberID: r.Str(), Owned: r.owned()}
 	case kindTarget:
 		return r.target()
+	case kindStreamsHeartbeat:
+		return r.streamsHeartbeat()
+	case kindStreamsTarget:
+		return r.streamsTarget()
 	case kindRevokeDeadline:
 		return &RevokeDeadline{Group: r.Str(), MemberID: r.Str(), Epoch: r.Int32()}
 	case kindTxnEnd:

@@ -139,6 +139,9 @@ func putNewer(b []byte, g *group) []byte {
 		b = putParts(putParts(putParts(b, m.parts), m.revoking), m.target)
 		b = wire.PutStrings(wire.PutList(b, m.topics, wire.PutString), m.regex, m.assignor, m.rack, m.principal)
 	}
+	if g.streams() {
+		return putApplication(b, g)
+	}
 	if slices.ContainsFunc(g.sorted(), func(m *member) bool { return m.newer }) {
 		b = wire.PutList(b, g.sorted(), func(b []byte, m *member) []byte { return wire.PutBool(b, m.newer) })
 	}
@@ -202,7 +205,9 @@ func (r *reader) newer(g *group) {
 		}
 		g.move(m, at)
 	}
-	if r.More() {
+	if g.streams() {
+		r.application(g)
+	} else if r.More() {
 		newer := wire.List(&r.Reader, 1, r.Bool)
 		for i, m := range g.sorted() {
 			m.newer = i < len(newer) && newer[i]

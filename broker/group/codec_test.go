@@ -20,7 +20,7 @@ func oneOfEach() []Event {
 		{TopicPartition: api.TopicPartition{Topic: "t", Partition: 4}, Offset: 0, LeaderEpoch: -1},
 		{TopicPartition: api.TopicPartition{Topic: "u", Partition: 0}, Offset: -1, LeaderEpoch: -1},
 	}
-	return []Event{
+	return append([]Event{
 		&Join{"g", "m", "n", "i", "c", "h", 1000, 2000,
 			"consumer", []api.GroupProtocol{{Name: "range", Metadata: []byte{1, 2}}, {Name: "x"}}, true, true, true},
 		&Sync{"g", "m", "i", 4, "consumer", "range", []MemberAssignment{{"m", []byte{9}}, {"n", nil}}},
@@ -41,15 +41,15 @@ func oneOfEach() []Event {
 		&Advance{"g", "m", []api.TopicPartition{tp}},
 		&Target{"g", 4, "uniform", []TargetPart{{"m", []TargetPartition{{tp, 1 << 50}}}, {"n", nil}}},
 		&RevokeDeadline{"g", "m", 4},
-	}
+	}, streamsEvents()...)
 }
 
 func TestCommandRoundTrip(t *testing.T) {
 	limits := Limits{GroupsMax: 1, MembersMax: 2, OffsetsMax: 3, StateBytesMax: 1 << 40, NextPartition: 1 << 50,
 		Ordered: true, Withheld: true}
 	want := oneOfEach()
-	if len(want) != int(kindPassGaps) {
-		t.Fatalf("oneOfEach has %d events of %d kinds", len(want), kindPassGaps)
+	if len(want) != int(kindStreamsTarget) {
+		t.Fatalf("oneOfEach has %d events of %d kinds", len(want), kindStreamsTarget)
 	}
 	b := EncodeCommand(limits, want...)
 	if b[0] < 0x80 {

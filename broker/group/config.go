@@ -140,6 +140,21 @@ func (s GroupSettings) of(share bool) (session, heartbeat time.Duration) {
 // DefaultGroupSettings are Kafka's.
 var DefaultGroupSettings = GroupSettings{Session: 45 * time.Second, Heartbeat: 5 * time.Second}
 
+// StreamsSettings are those of a streams group (KIP-1071).
+type StreamsSettings struct {
+	Session            time.Duration // streams.session.timeout.ms
+	Heartbeat          time.Duration // streams.heartbeat.interval.ms
+	InitialDelay       time.Duration // streams.initial.rebalance.delay.ms
+	TaskOffsetInterval time.Duration // streams.task.offset.interval.ms
+	Standbys           int32         // streams.num.standby.replicas
+	RecoveryLag        int64         // streams.acceptable.recovery.lag
+	Tags               []string      // streams.rack.aware.assignment.tags
+}
+
+// defaultStreamsSettings are Kafka's.
+var defaultStreamsSettings = StreamsSettings{Session: 45 * time.Second, Heartbeat: 5 * time.Second,
+	InitialDelay: 3 * time.Second, TaskOffsetInterval: time.Minute, RecoveryLag: 10_000}
+
 // Config is what a Coordinator needs.
 type Config struct {
 	// Rebalanced is called for each new generation of a group while this coordinator serves. It must be quick. Nil:
@@ -171,6 +186,8 @@ type Config struct {
 	MayDescribe func(principal, host, topic string) bool
 	// GroupSettings are those of a group of the newer protocol; nil: the defaults. It must be quick.
 	GroupSettings func(group string) GroupSettings
+	// StreamsSettings are those of a streams group; nil: the defaults. It must be quick.
+	StreamsSettings func(group string) StreamsSettings
 	// Level is the cluster's feature level; nil: the oldest. It must be quick.
 	Level    func() feature.Level
 	Settings Settings

@@ -49,29 +49,37 @@ func (c *Coordinator) ConsumerHeartbeat(ctx context.Context, req api.ConsumerHea
 			return api.ConsumerPlace{}, err
 		}
 	}
-	before, changes, err := t.consider(ev)
+	before, err := t.beat(ctx, ev, ev, false)
 	if err != nil {
 		return api.ConsumerPlace{}, err
 	}
-	if changes {
-		res, err := t.propose(ctx, ev)
-		switch {
-		case err != nil:
-			return api.ConsumerPlace{}, err
-		case res.Err != nil:
-			return api.ConsumerPlace{}, res.Err
-		case ev.Epoch < 0:
-			return api.ConsumerPlace{MemberID: ev.MemberID, Epoch: ev.Epoch}, nil
-		}
-		owned := ev.Owned
-		if owned == nil { // the member has not heard yet of what this heartbeat gave it, so it cannot give that up
-			owned = partitionsOf(slices.Concat(before.parts, before.revoking))
-		}
-		if err := t.settle(ctx, ev.Group, res, owned); err != nil {
-			return api.ConsumerPlace{}, err
-		}
+	if ev.Epoch < 0 {
+		return api.ConsumerPlace{MemberID: ev.MemberID, Epoch: ev.Epoch}, nil
 	}
 	return t.placeOf(ev, before, req.OwnsDeleted)
+}
+
+// beat replicates an event if its heartbeat changes the group, or if it has news besides. It returns where the member
+// stood before.
+func (t *term) beat(ctx context.Context, ev Event, hb *Heartbeat, news bool) (before place, err error) {
+	before, changes, err := t.consider(ev, hb)
+	if err != nil || !changes && !news {
+		return before, err
+	}
+	res, err := t.propose(ctx, ev)
+	switch {
+	case err != nil:
+		return before, err
+	case res.Err != nil:
+		return before, res.Err
+	case hb.Epoch < 0:
+		return before, nil
+	}
+	owned := hb.Owned
+	if owned == nil { // the member has not heard yet of what this heartbeat gave it, so it cannot give that up
+		owned = partitionsOf(slices.Concat(before.parts, before.revoking))
+	}
+	return before, t.settle(ctx, hb.Group, res, owned)
 }
 
 // becomesStatic reports whether a dynamic member joins again with an instance ID that no member has.
@@ -192,12 +200,13 @@ func compile(expr string) (*regexp.Regexp, error) {
 	return regexp.Compile("^(?:" + expr + ")$")
 }
 
-// consider says whether a heartbeat changes the group, and where its member stands now.
-func (t *term) consider(ev *Heartbeat) (before place, changes bool, err error) {
+// consider says whether a heartbeat changes the group, and where its member stands now. whole is the event that
+// the heartbeat is part of.
+func (t *term) consider(whole Event, ev *Heartbeat) (before place, changes bool, err error) {
 	t.machine.view(ev.Group, func(g *group) {
 		if g == nil {
 			g = newGroup(ev.Group)
-		} else if refused := g.refuses(ev); refused != nil {
+		} else if refused := g.refuses(whole); refused != nil {
 			err = refused
 			return
 		}
@@ -226,10 +235,7 @@ func (t *term) consider(ev *Heartbeat) (before place, changes bool, err error) {
 // previous epoch does not cover this: with settle, one heartbeat can take a member two steps.
 func (m *member) missedAnswer(ev *Heartbeat) bool {
 	foreign := func(tp api.TopicPartition) bool {
-		p, ok := find(m.parts, part{TopicPartition: tp})
-		if !ok {
-			p, ok = find(m.revoking, part{TopicPartition: tp})
-		}
+		p, ok := m.held(part{TopicPartition: tp})
 		return !ok || p.epoch > ev.Epoch
 	}
 	return !m.classic() && ev.Epoch < m.epoch && m.wants(ev) == "" && (ev.Owned != nil || ev.Share) &&

@@ -53,6 +53,9 @@ func NewCoordinator(cfg Config) (*Coordinator, error) {
 	if cfg.GroupSettings == nil {
 		cfg.GroupSettings = func(string) GroupSettings { return DefaultGroupSettings }
 	}
+	if cfg.StreamsSettings == nil {
+		cfg.StreamsSettings = func(string) StreamsSettings { return defaultStreamsSettings }
+	}
 	if cfg.Level == nil {
 		cfg.Level = func() feature.Level { return feature.Oldest }
 	}

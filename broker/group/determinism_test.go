@@ -266,6 +266,9 @@ func checkGroup(t *testing.T, g *group) {
 	owners := map[api.TopicPartition]*member{}
 	for _, m := range g.members {
 		for _, p := range slices.Concat(m.parts, m.revoking) {
+			if !g.exclusive(p) {
+				continue
+			}
 			if owners[p.TopicPartition] != nil {
 				t.Fatalf("group %s: %v has two owners", g.id, p)
 			}

@@ -1,5 +1,5 @@
-// Package group coordinates consumer groups: Kafka's classic group protocol and the newer one (KIP-848), with all of a
-// group's state replicated.
+// Package group coordinates consumer groups: Kafka's classic group protocol and the newer one (KIP-848), on which share
+// groups and streams groups build. All of a group's state is replicated.
 //
 // Three layers, each usable without the next:
 //

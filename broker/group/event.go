@@ -34,6 +34,8 @@ const (
 	kindTarget
 	kindRevokeDeadline
 	kindPassGaps
+	kindStreamsHeartbeat
+	kindStreamsTarget
 )
 
 // Join is a call of JoinGroup.

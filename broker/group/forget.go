@@ -43,6 +43,10 @@ func (s *step) forget(e *Forget) {
 // members, as the group may not have chosen one yet. A subscription that cannot be read counts as one to all topics.
 // The second result is false if the members are no consumers.
 func (g *group) inUse() (func(topic string) bool, bool) {
+	if g.streams() {
+		topics := g.inputTopics()
+		return func(topic string) bool { return topics[topic] }, true
+	}
 	if len(g.members) > 0 && g.protocolType != assign.ProtocolType {
 		return nil, false
 	}

@@ -28,6 +28,10 @@ func (g *group) growth(ev Event) int64 {
 		return g.syncGrowth(e)
 	case *Target:
 		return g.targetGrowth(e)
+	case *streamsHeartbeat:
+		return g.streamsGrowth(e)
+	case *streamsTarget:
+		return g.targetGrowth(&e.Target)
 	case *Commit:
 		return g.offsetsGrowth(e.Offsets)
 	case *SetOffsets:
@@ -67,6 +71,13 @@ func (g *group) heartbeatGrowth(e *Heartbeat) int64 {
 	m.id = e.MemberID
 	m.take(e)
 	return g.upgradeGrowth() + max(m.heap()-before, 0)
+}
+
+func (g *group) streamsGrowth(e *streamsHeartbeat) int64 {
+	if e.Epoch < 0 {
+		return 0
+	}
+	return g.heartbeatGrowth(&e.Heartbeat) + max(g.streamsBytes(e), 0)
 }
 
 // upgradeGrowth is for a classic group that changes to the consumer protocol, which decodes the subscriptions and

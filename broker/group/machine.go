@@ -144,7 +144,8 @@ func (m *Machine) step(ev Event, at int64, index raftlog.Index, limits Limits) (
 
 func creates(ev Event) bool {
 	k := ev.kind()
-	return k == kindJoin || k == kindCommit || k == kindSetOffsets || k == kindTxnCommit || k == kindHeartbeat
+	return k == kindJoin || k == kindCommit || k == kindSetOffsets || k == kindTxnCommit || k == kindHeartbeat ||
+		k == kindStreamsHeartbeat
 }
 
 // keep stores, or forgets, a group after a step. before is its size at the step's start.

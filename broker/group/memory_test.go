@@ -65,6 +65,7 @@ func worstShapes() map[string]func(id string) []Event {
 	return map[string]func(id string) []Event{
 		"one offset": commit(1, 1), "many topics": commit(15, 1), "many partitions": commit(1, 57),
 		"consumer protocol": assignment(false), "share group": assignment(true), "transactions": transactions,
+		"streams group": largeApplication,
 		"removed offsets": func(id string) []Event {
 			removed := offsetsIn(1, 500)[1:]
 			for i := range removed {

@@ -149,8 +149,9 @@ func checkSubscription(req api.NativeJoinRequest) error {
 // assigner makes the assignments of groups whose leader is a native member. The leader's call does not do this work:
 // after a failover, the new coordinator goes on before the leader has found it.
 type assigner struct {
-	t    *term
-	wake chan struct{}
+	t     *term
+	began time.Time
+	wake  chan struct{}
 
 	mu     sync.Mutex
 	groups map[string]bool
@@ -171,7 +172,7 @@ const (
 )
 
 func newAssigner(t *term) *assigner {
-	return &assigner{t: t, wake: make(chan struct{}, 1), groups: map[string]bool{}}
+	return &assigner{t: t, began: time.Now(), wake: make(chan struct{}, 1), groups: map[string]bool{}}
 }
 
 func (a *assigner) add(group string) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/group/assign"
+	"github.com/flotilla-log/flotilla/broker/internal/streamsgroup"
 )
 
 // Kafka's newer consumer protocol (KIP-848). The broker assigns, and each member goes towards its part of the
@@ -81,6 +82,9 @@ func (g *group) advance(m *member, owned []api.TopicPartition) place {
 	if next.epoch == now.epoch {
 		next.previous = now.previous
 	}
+	if g.streams() {
+		return g.advanceTasks(m, next, has)
+	}
 	var lost []part
 	for _, p := range now.parts {
 		if t, ok := find(m.target, p); ok {
@@ -104,6 +108,9 @@ func (g *group) advance(m *member, owned []api.TopicPartition) place {
 
 // settled says that the member has all that the target gives it, and no more.
 func (g *group) settled(m *member) bool {
+	if g.streams() && !sameTasks(m.parts, m.target) { // it may have a standby in place of an active task
+		return false
+	}
 	return m.epoch == g.targetEpoch && len(m.revoking) == 0 && len(m.parts) == len(m.target)
 }
 
@@ -124,10 +131,15 @@ func (g *group) move(m *member, to place) {
 			}
 		}
 	}
+	if m.hasEndpoint() && !sameTasks(m.parts, to.parts) {
+		g.app.endpointEpoch++
+	}
 	m.place = to
 	for _, parts := range [][]part{m.parts, m.revoking} {
 		for _, p := range parts {
-			g.owners[p.TopicPartition] = m
+			if g.exclusive(p) {
+				g.owners[p.TopicPartition] = m
+			}
 		}
 	}
 }
@@ -137,7 +149,10 @@ func (g *group) status() string {
 	if !g.newer || g.state == Empty || g.share() {
 		return g.state.String()
 	}
-	if g.targetEpoch < g.generation {
+	if g.streams() && !g.app.ready() {
+		return "NotReady"
+	}
+	if g.targetEpoch < g.generation || g.initial {
 		return "Assigning"
 	}
 	for _, m := range g.members {
@@ -153,6 +168,8 @@ func (g *group) kind() string {
 	switch {
 	case g.share():
 		return Share
+	case g.streams():
+		return streamsgroup.Type
 	case g.newer:
 		return "consumer"
 	}
@@ -182,7 +199,7 @@ func (g *group) checkNewer(memberID, instanceID string, epoch int32, owned []api
 // good enough for partitions that the member has had since then (KIP-1251).
 func (g *group) checkEpoch(m *member, epoch int32, offsets []api.OffsetCommit) *api.Error {
 	since := func(o api.OffsetCommit) bool {
-		p, ok := find(m.parts, part{TopicPartition: o.TopicPartition})
+		p, ok := g.source(m, o.TopicPartition)
 		return ok && p.epoch <= epoch
 	}
 	switch {

@@ -16,6 +16,9 @@ func (g *group) share() bool { return g.newer && g.protocolType == Share }
 
 // refuses keeps share groups and consumer groups apart. A group stays of its kind until it is deleted.
 func (g *group) refuses(ev Event) *api.Error {
+	if err := g.separatesStreams(ev); err != nil {
+		return err
+	}
 	switch e := ev.(type) {
 	case *Join:
 		if g.share() {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/streamsgroup"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -74,6 +75,7 @@ type group struct {
 	// group's epoch, protocol the assignor of its target, and targetEpoch the epoch that it has a target for.
 	newer       bool
 	targetEpoch int32
+	app         *application // of a streams group (streams.go)
 
 	// What follows is derived, not stored.
 
@@ -116,6 +118,7 @@ type member struct {
 	assignor  string   // empty: no preference
 	rack      string
 	principal string
+	profile   *streamsgroup.Profile // in a streams group
 }
 
 // offset is a committed offset.
@@ -298,7 +301,7 @@ func (m *member) bytes() int64 {
 	}
 	n += partBytes*(len(m.parts)+len(m.revoking)+len(m.target)) + len(m.regex) + len(m.assignor) + len(m.rack) +
 		len(m.principal)
-	return int64(n) + topicsBytes(m.topics)
+	return int64(n) + topicsBytes(m.topics) + bytesOfProfile(m.profile)
 }
 
 // recount brings memberBytes up to date after a change of membership.
@@ -311,6 +314,9 @@ func (g *group) recount() {
 	}
 	for id := range g.pending {
 		n += pendingBytes + int64(len(id))
+	}
+	if g.app != nil {
+		n += g.app.bytes + int64(len(g.app.shutdownBy))
 	}
 	g.memberBytes = n
 }

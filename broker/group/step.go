@@ -63,6 +63,10 @@ func (s *step) run(ev Event) {
 		s.target(e)
 	case *RevokeDeadline:
 		s.revokeDeadline(e)
+	case *streamsHeartbeat:
+		s.streamsHeartbeat(e)
+	case *streamsTarget:
+		s.streamsTarget(e)
 	}
 	if changesMembers(ev) {
 		s.g.recount()
@@ -211,6 +215,9 @@ func (s *step) drop(m *member, reason string) {
 			g.leader = ms[0].id
 		}
 	}
+	if g.streams() {
+		g.leaveApplication(m)
+	}
 	s.act(MemberRemoved, m.id, reason)
 }
 
@@ -235,6 +242,10 @@ func (s *step) react(reason string) {
 
 func (s *step) joinDeadline(e *JoinDeadline) {
 	g := s.g
+	if g.streams() {
+		s.endInitialDelay(e)
+		return
+	}
 	if g.state != PreparingRebalance || g.round != e.Round {
 		return
 	}

@@ -349,6 +349,10 @@ func (g *group) unmakeNewer() {
 	for _, m := range g.members {
 		g.move(m, place{epoch: m.epoch})
 		m.topics, m.regex, m.assignor, m.rack, m.principal, m.target = nil, "", "", "", "", nil
+		m.profile = nil
+	}
+	if g.streams() {
+		g.protocolType, g.app = "", nil
 	}
 	g.newer, g.targetEpoch, g.protocol = false, 0, ""
 }

@@ -122,7 +122,7 @@ func (g *group) expiryRule(at, retentionMs int64) func(topic string, o offset) b
 	switch {
 	case g.state == Empty:
 		return func(_ string, o offset) bool { return old(max(o.commitTime, g.emptySince)) }
-	case g.state == Stable && g.protocolType == assign.ProtocolType:
+	case g.state == Stable && (g.protocolType == assign.ProtocolType || g.streams()):
 		topics, ok := g.subscribed()
 		if !ok {
 			return nil
@@ -134,6 +134,9 @@ func (g *group) expiryRule(at, retentionMs int64) func(topic string, o offset) b
 
 // subscribed is the union of the members' topics; false if a subscription cannot be read.
 func (g *group) subscribed() (map[string]bool, bool) {
+	if g.streams() {
+		return g.inputTopics(), true
+	}
 	union := map[string]bool{}
 	for _, m := range g.members {
 		if g.newer {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/group/assign"
+	"github.com/flotilla-log/flotilla/broker/internal/streamsgroup"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
@@ -17,7 +18,8 @@ type subscriber struct {
 	id, instanceID, assignor string
 	regex, principal, host   string
 	topics                   []string
-	parts                    []part
+	parts, target            []part
+	profile                  *streamsgroup.Profile
 	epoch                    int32
 }
 
@@ -30,6 +32,7 @@ type newerGroup struct {
 	behind  bool // it has no target for its epoch
 	target  []part
 	members []subscriber
+	streams *streamsSnapshot // nil unless it is a streams group
 }
 
 func (g *group) snapshotNewer() newerGroup {
@@ -38,8 +41,11 @@ func (g *group) snapshotNewer() newerGroup {
 		s.target = append(s.target, m.target...)
 		s.members = append(s.members, subscriber{
 			id: m.id, instanceID: m.instanceID, assignor: m.assignor, regex: m.regex, principal: m.principal, host: m.clientHost,
-			topics: m.topics, parts: m.parts, epoch: m.epoch, tenant: tenancy.Of(g.id),
+			topics: m.topics, parts: m.parts, epoch: m.epoch, tenant: tenancy.Of(g.id), target: m.target, profile: m.profile,
 		})
+	}
+	if g.streams() {
+		s.streams = &streamsSnapshot{application: *g.app, delayed: g.initial}
 	}
 	return s
 }
@@ -106,17 +112,24 @@ func (a *assigner) retarget(id string) bool {
 	if !newer {
 		return false
 	}
-	if m := a.t.c.matcher(); s.behind || a.t.c.outdated(s, m, lookForNew) {
-		a.proposeTarget(s, m)
-	}
+	a.renewTarget(s, a.t.c.matcher(), lookForNew)
 	return true
 }
 
-// proposeTarget proposes a target, and has retarget check the group a second later, whatever the outcome. That check
-// finds topics that changed during the proposal. retargetChanged may miss these: it skips a group that waits for its
-// target, and the state machine ignores a second target for the same epoch.
-func (a *assigner) proposeTarget(s newerGroup, m *matcher) {
-	ev, err := a.t.c.target(s, m)
+// renewTarget proposes a target if the group has none for its epoch, or one that does not fit its topics.
+func (a *assigner) renewTarget(s newerGroup, m *matcher, look lookFor) {
+	if s.streams != nil {
+		a.retargetStreams(s)
+	} else if s.behind || a.t.c.outdated(s, m, look) {
+		ev, err := a.t.c.target(s, m)
+		a.postTarget(s, ev, err)
+	}
+}
+
+// postTarget proposes a target unless computing it has failed, and has retarget check the group a second later,
+// whatever the outcome. That check finds topics that changed during the proposal. retargetChanged may miss these: it
+// skips a group that waits for its target, and the state machine ignores a second target for the same epoch.
+func (a *assigner) postTarget(s newerGroup, ev Event, err error) {
 	if err == nil {
 		err = a.t.post(ev, func(Result, *api.Error) { a.later(s.id) })
 	}
@@ -190,9 +203,7 @@ func (a *assigner) retargetChanged(look lookFor) {
 	}
 	m := a.t.c.matcher()
 	for _, s := range groups {
-		if a.t.c.outdated(s, m, look) {
-			a.proposeTarget(s, m)
-		}
+		a.renewTarget(s, m, look)
 	}
 }
 

@@ -130,6 +130,9 @@ func (t *term) armAll() {
 		case CompletingRebalance:
 			t.beginSync(g)
 		}
+		if g.streams() && g.initial {
+			t.armJoin(g)
+		}
 		if g.newer {
 			t.armRevocations(g)
 			t.assigner.add(g.id)
@@ -264,6 +267,9 @@ func (t *term) session(group string, share bool, m *member) time.Duration {
 	if m.sessionMs > 0 {
 		return m.session()
 	}
+	if m.profile != nil {
+		return t.c.cfg.StreamsSettings(group).Session
+	}
 	session, _ := t.c.cfg.GroupSettings(group).of(share)
 	return session
 }
@@ -273,7 +279,9 @@ func (t *term) armJoin(g *group) {
 		return
 	}
 	wait := g.rebalanceTimeout()
-	if g.initial {
+	if g.streams() {
+		wait = t.c.cfg.StreamsSettings(g.id).InitialDelay
+	} else if g.initial {
 		wait = min(wait, t.c.settings.InitialRebalanceDelay)
 	}
 	t.timers.Set(timerKey{kind: joinTimer, group: g.id}, time.Now().Add(wait), g.round)

@@ -7,6 +7,7 @@
 //	reset.go   where the offsets of a group go when an operator resets them
 //	lag.go     how far groups are behind
 //	readers.go which groups read a topic
+//	streams.go streams groups
 //	calls.go   what brokers ask one another for all that
 package groups
 
@@ -77,7 +78,8 @@ func (g *Groups) NewCoordinator(p service.Partition) (*group.Coordinator, error)
 		Partitions: g.partitionsOf, Identify: g.route.Identify, Topics: g.dataTopics, MayDescribe: g.cfg.MayDescribe,
 		Settings: g.cfg.Settings, GroupSettings: g.settingsOf, Guard: g.cfg.Guard, ClockChecked: g.mayExpire,
 		Level: g.route.Metadata.Level, Logger: g.log, Inherited: g.inheritedPartitions,
-		MemoryBytes: g.cfg.Coordinators.PerPartition(g.cfg.MemoryBytes),
+		StreamsSettings: g.streamsSettingsOf,
+		MemoryBytes:     g.cfg.Coordinators.PerPartition(g.cfg.MemoryBytes),
 	})
 }
 

@@ -63,7 +63,7 @@ type GroupSettingDef struct {
 }
 
 // GroupSettings is the table of the settings of groups, by key.
-var GroupSettings = []GroupSettingDef{
+var GroupSettings = append([]GroupSettingDef{
 	{consumerAssignmentMs, "group." + consumerAssignmentMs, assignedAtOnce, "0", api.ConfigInt, wholeNumber(0, 15_000)},
 	{ConsumerHeartbeat, "group." + ConsumerHeartbeat,
 		"Heartbeat interval for the consumer protocol (KIP-848), in milliseconds.", "5000",
@@ -102,7 +102,7 @@ var GroupSettings = []GroupSettingDef{
 		api.ConfigBool, parseBool},
 	{ShareSession, "group." + ShareSession, "Session timeout for share groups, in milliseconds.", "45000",
 		api.ConfigInt, wholeNumber(6000, 30*60_000)},
-}
+}, streamsSettings...)
 
 func among(values ...string) func(string) error {
 	return func(value string) error {

@@ -31,6 +31,10 @@ func StoredSettings(set map[string]string, level feature.Level) (map[string]stri
 				"%s=%q needs feature level %d and the cluster has %d: upgrade all brokers first",
 				key, set[key], feature.ShareSettings, level)
 		}
+		if level < feature.StreamsGroups && isStreamsSetting(key) {
+			return nil, api.Errorf(api.CodeInvalidConfig,
+				"%s needs feature level %d and the cluster has %d: upgrade all brokers first", key, feature.StreamsGroups, level)
+		}
 		if level < feature.KafkaSettings {
 			var ok bool
 			if value, ok = beforeKafkaSettings(key, value); !ok {

@@ -125,6 +125,8 @@ func (r *run) victim(s Step) *Node {
 		id = r.leader(schemas.Topic, 0)
 	case "coordinator":
 		id = r.coordinator()
+	case "group":
+		id = r.coordinatorOf(arg)
 	default:
 		n, _ := strconv.Atoi(role)
 		id = api.BrokerID(n)

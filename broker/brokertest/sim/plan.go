@@ -72,6 +72,8 @@ type Plan struct {
 	Schemas bool
 	// Streams adds a stream whose shards are split and merged.
 	Streams bool
+	// StreamsGroup adds the members of a streams group (KIP-1071).
+	StreamsGroup bool
 	// Growth adds a topic that gains partitions automatically.
 	Growth bool
 	// Keys, if set, is the cleanup.policy of a topic with reads and conditional appends by key.
@@ -216,6 +218,9 @@ func (p Plan) String() string {
 	}
 	if p.Schemas {
 		fmt.Fprintln(&b, "with schemas")
+	}
+	if p.StreamsGroup {
+		fmt.Fprintln(&b, "with a streams group")
 	}
 	if p.Growth {
 		fmt.Fprintln(&b, "with partition growth")

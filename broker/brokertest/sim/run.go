@@ -95,7 +95,10 @@ type run struct {
 	streams   streamWork
 	growth    growthWork
 	keys      keyWork
-	tiers     tiers
+
+	application streamsGroupWork
+
+	tiers tiers
 
 	rackReader *client.Consumer
 	skew       skew
@@ -163,6 +166,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"streams", r.startStreams},
 		{"growth", r.startGrowth},
 		{"keys", r.startKeys},
+		{"streams group", r.startStreamsGroup},
 		{"new clients", r.startNewcomers},
 		{"reader in a rack", r.startRackReader},
 		{"skewed traffic", r.startBalance},
@@ -193,6 +197,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"end of streams", r.endStreams},
 		{"end of growth", r.endGrowth},
 		{"end of keys", r.endKeys},
+		{"end of the streams group", r.endStreamsGroup},
 		{"end of new clients", r.awaitNewcomers},
 		{"end of the reader in a rack", r.rackReaderCaughtUp},
 		{"replicas", r.same},

@@ -349,6 +349,7 @@ var scenarios = []Plan{
 	seeded(1, balanceFaults()),
 	seeded(1, keyFaults("keys-compacted", "compact", false)),
 	seeded(1, keyFaults("keys-tiered", "delete", true)),
+	seeded(1, streamsGroupFaults("streams-group")),
 	losing("recover-two-of-three", 3, Loss{Lost: []int32{3, 2}, Tiered: true}),
 	losing("recover-after-restart", 3, Loss{Lost: []int32{1, 3}, Restart: true, ReplaceFirst: true}),
 	losing("recover-during-move", 5, Loss{Lost: []int32{2, 4, 5}, Moving: true}),

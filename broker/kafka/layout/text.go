@@ -85,6 +85,7 @@ const layoutText = `
 85 WriteShareGroupState 0 s [u [4 4 4 8 4@1- [8 8 1 2]]]
 86 DeleteShareGroupState 0 s [u [4]]
 87 ReadShareGroupStateSummary 0 s [u [4 4]]
+88 StreamsGroupHeartbeat 0 s s 4 4 s s 4 ?{4 [s <s> <s> [s 4 2 [s s]] <s> [s 4 2 [s s]] [<2> <2> <2>]]} [s <4>] [s <4>] [s <4>] s ?{s 2} [s s] [s 4 8] [s 4 8] 1
 89 StreamsGroupDescribe 0 <s> 1 1@1-
 90 DescribeShareGroupOffsets 0 [s [s <4>]]
 91 AlterShareGroupOffsets 0 s [s [4 8]]

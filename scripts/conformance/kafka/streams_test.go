@@ -29,7 +29,8 @@ func kafkaStreams() installed {
 
 // TestStreams: a Kafka Streams application (clients/Streams.java) with two instances works exactly once. Its instances
 // are killed in turn, and a broker with each. In the end both are killed and lose their disks, so that all state comes
-// from the changelogs. The results are those of a run in which nothing happens.
+// from the changelogs. The results are those of a run in which nothing happens, and which uses the streams group
+// protocol (KIP-1071).
 func TestStreams(t *testing.T) {
 	i := kafkaStreams()
 	if why := i.reason(); why != "" {
@@ -41,7 +42,7 @@ func TestStreams(t *testing.T) {
 	for _, topic := range []string{"lines", "orders", "payments"} {
 		c.createTopic(t, topic, 3)
 	}
-	app := startStreams(t, c, argv, "killed")
+	app := startStreams(t, c, argv, "killed", "classic")
 	app.run(0)
 	app.run(1)
 	app.feed()
@@ -67,7 +68,7 @@ func TestStreams(t *testing.T) {
 	if app.restored.Load() == 0 {
 		t.Error("nothing was restored from the changelogs")
 	}
-	quiet := startStreams(t, c, argv, "quiet")
+	quiet := startStreams(t, c, argv, "quiet", "streams")
 	quiet.input = app.input
 	quiet.run(0)
 	quiet.finish()
@@ -89,9 +90,10 @@ type streamsApp struct {
 	input     []*kgo.Record
 	reader    *kgo.Client // of committed results
 	results   *streamsResults
+	protocol  string // its group.protocol
 }
 
-func startStreams(t *testing.T, c *cluster, argv []string, id string) *streamsApp {
+func startStreams(t *testing.T, c *cluster, argv []string, id, protocol string) *streamsApp {
 	results := []string{id + "-counts", id + "-joined"}
 	for _, topic := range results {
 		c.createTopic(t, topic, 3)
@@ -99,7 +101,7 @@ func startStreams(t *testing.T, c *cluster, argv []string, id string) *streamsAp
 	reader := c.client(t, kgo.ConsumeTopics(results...), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	return &streamsApp{t: t, c: c, argv: argv, id: id, dir: t.TempDir(), began: time.Now(), reader: reader,
-		results: newStreamsResults()}
+		results: newStreamsResults(), protocol: protocol}
 }
 
 func (a *streamsApp) state(n int) string { return filepath.Join(a.dir, strconv.Itoa(n)) }
@@ -110,7 +112,7 @@ func (a *streamsApp) run(n int) {
 	a.instances[n] = start(a.t, func(line string) {
 		records, _ := strconv.Atoi(strings.TrimPrefix(line, "restored "))
 		a.restored.Add(int64(records))
-	}, a.argv, strings.Join(a.c.seeds(), ","), a.id, a.state(n))
+	}, a.argv, strings.Join(a.c.seeds(), ","), a.id, a.state(n), a.protocol)
 }
 
 // kill ends instance n with SIGKILL.

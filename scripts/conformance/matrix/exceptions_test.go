@@ -64,6 +64,8 @@ var exceptions = []exception{
 		reason: "Producer sessions begin anew, so a batch that is repeated across the restore is stored twice"},
 	{operation: "Restore a topic", states: "kafka-group http-offsets", loss: redelivered,
 		reason: "Committed offsets are deleted with the topic. Groups follow their reset policy"},
+	{operation: "Restore a topic", states: "kafka-streams", loss: "wrong metadata of the offset",
+		reason: "Committed offsets are deleted with the topic. The application follows its reset policy"},
 	{operation: "Restore a topic", states: "sqs-in-flight", loss: "ReceiptHandle is invalid",
 		reason: "A handle names the deleted topic. Its message returns after the visibility timeout"},
 	{operation: "Restore a topic", states: "pubsub-backlog pubsub-snapshots", loss: "was deleted",

@@ -19,7 +19,8 @@ import (
 )
 
 func kafkaStates() []*state {
-	return []*state{kafkaGroup(), kafkaShareGroup(), kafkaTransactions(), kafkaSequences(), kafkaSettings()}
+	return []*state{kafkaGroup(), kafkaShareGroup(), kafkaStreamsGroup(), kafkaTransactions(), kafkaSequences(),
+		kafkaSettings()}
 }
 
 func (s *session) kafka(opts ...kgo.Opt) (*kgo.Client, error) {

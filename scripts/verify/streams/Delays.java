@@ -25,7 +25,7 @@ import org.apache.kafka.streams.state.WindowStore;
  * left for four hours. A result is written once, when its window is over and flights that are reported up to an hour
  * late are in it.
  *
- * Arguments: the brokers, a folder for the state. It ends when its input does.
+ * Arguments: the brokers, a folder for the state, the group protocol. It ends when its input does.
  */
 public class Delays {
     private static final Duration LATE = Duration.ofHours(1);
@@ -79,6 +79,7 @@ public class Delays {
         config.put(StreamsConfig.BOOTSTRAP_SERVERS_CONFIG, args[0]);
         config.put(StreamsConfig.STATE_DIR_CONFIG, args[1]);
         config.put(StreamsConfig.APPLICATION_ID_CONFIG, "delays");
+        config.put(StreamsConfig.GROUP_PROTOCOL_CONFIG, args[2]);
         config.put(StreamsConfig.PROCESSING_GUARANTEE_CONFIG, StreamsConfig.EXACTLY_ONCE_V2);
         config.put(StreamsConfig.DEFAULT_KEY_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
         config.put(StreamsConfig.DEFAULT_VALUE_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
@@ -91,8 +92,8 @@ public class Delays {
         // And they are of 2001. By default, changes of a window are kept in the log for a day after its end.
         config.put(StreamsConfig.WINDOW_STORE_CHANGE_LOG_ADDITIONAL_RETENTION_MS_CONFIG,
             Duration.ofDays(36500).toMillis());
-        // Another worker takes over soon.
-        config.put(StreamsConfig.consumerPrefix("session.timeout.ms"), 6000);
+        // Another worker takes over soon. With the streams protocol, this is a setting of the group.
+        if (args[2].equals("classic")) config.put(StreamsConfig.consumerPrefix("session.timeout.ms"), 6000);
 
         StreamsBuilder builder = new StreamsBuilder();
         KGroupedStream<String, String> flights = builder.<String, String>stream("flights").groupByKey();

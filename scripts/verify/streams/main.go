@@ -1,10 +1,12 @@
 // Command streams shows stream processing on Flotilla, and checks its results.
 //
 // Three brokers and two workers of an application on Kafka Streams (Delays.java) work out how late flights leave each
-// airport, in tumbling, sliding and session windows. One worker and one broker are killed meanwhile. Every result must
-// be there once, and be what this program has worked out by itself. Processes and files are gone when it ends.
+// airport, in tumbling, sliding and session windows. One worker and the broker that coordinates the group are killed
+// meanwhile. Every result must be there once, and be what this program has worked out by itself. Processes and files
+// are gone when it ends.
 //
-//	make streams
+//	make streams                    # the streams group protocol (KIP-1071)
+//	make streams PROTOCOL=classic
 package main
 
 import (
@@ -44,10 +46,11 @@ func main() {
 	classes := flag.String("classpath", "", "where Java finds Delays and Kafka Streams")
 	events := flag.String("flights", "scripts/demo/data/flights-20k.ndjson.gz", "the events")
 	calm := flag.Bool("calm", false, "kill nobody")
+	protocol := flag.String("protocol", "streams", "the workers' group.protocol: streams or classic")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("it did not end within %s", limit))
-	err := run(ctx, *binary, *classes, *events, *calm)
+	err := run(ctx, *binary, *classes, *events, *protocol, *calm)
 	cancel()
 	stop()
 	if err != nil {
@@ -66,13 +69,16 @@ type play struct {
 	began   time.Time
 	calm    bool
 	fail    context.CancelCauseFunc // ends the play
+
+	protocol    string
+	coordinator int // the index of the broker that coordinates the workers' group
 }
 
 func (p *play) tell(format string, args ...any) {
 	fmt.Printf("%5.1f s  %s\n", time.Since(p.began).Seconds(), fmt.Sprintf(format, args...))
 }
 
-func run(ctx context.Context, binary, classes, events string, calm bool) (err error) {
+func run(ctx context.Context, binary, classes, events, protocol string, calm bool) (err error) {
 	flights, err := readFlights(events)
 	if err != nil {
 		return err
@@ -84,7 +90,7 @@ func run(ctx context.Context, binary, classes, events string, calm bool) (err er
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	p := &play{classes: classes, dir: dir, began: time.Now(), fail: fail, calm: calm}
+	p := &play{classes: classes, dir: dir, began: time.Now(), fail: fail, calm: calm, protocol: protocol}
 	p.cluster, p.client, err = procs.Serve(
 		ctx,
 		procs.Config{Binary: binary, Brokers: 3, Kafka: true, Extra: []string{"--fast-gossip"}},
@@ -109,13 +115,20 @@ func (p *play) work(ctx context.Context, flights []flight) error {
 			return err
 		}
 	}
+	if err := p.configureGroup(ctx); err != nil {
+		return err
+	}
 	for range 2 {
 		if err := p.startWorker(ctx); err != nil {
 			return err
 		}
 	}
+	if err := p.awaitGroup(ctx); err != nil {
+		return err
+	}
 	want := expect(flights)
-	p.tell("Three brokers and two workers run. %d flights come, some reported late.", len(flights))
+	p.tell("Three brokers run, and two workers in a %s group. %d flights come, some reported late.", p.protocol,
+		len(flights))
 	results := make(chan error, 1)
 	reading, stopReading := context.WithCancel(ctx)
 	defer stopReading()
@@ -206,14 +219,14 @@ func (p *play) disturb(ctx context.Context, i, of int) error {
 		p.tell("Killing the first worker with SIGKILL.")
 		p.workers[0].kill()
 	case of / 2:
-		p.tell("Killing the first broker with SIGKILL.")
-		p.cluster.Kill(0)
+		p.tell("Killing the group's coordinator with SIGKILL.")
+		p.cluster.Kill(p.coordinator)
 	case 2 * of / 3:
 		p.tell("Starting the broker again, and another worker.")
 		if err := p.startWorker(ctx); err != nil {
 			return err
 		}
-		return p.cluster.Start(ctx, 0)
+		return p.cluster.Start(ctx, p.coordinator)
 	}
 	return nil
 }
@@ -263,6 +276,7 @@ func (p *play) startWorker(ctx context.Context) error {
 		"Delays",
 		strings.Join(p.cluster.KafkaAddrs(), ","),
 		state,
+		p.protocol,
 	)
 	w.cmd.Stdout, w.cmd.Stderr = w.said, w.said
 	input, err := w.cmd.StdinPipe()

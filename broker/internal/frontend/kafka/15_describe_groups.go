@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/streamsgroup"
 )
 
 // DescribeGroups, versions 0 to 6. v3: authorized operations (KIP-430); v4: static members; v5: flexible; v6: an
@@ -30,6 +31,9 @@ func (s *service) describeGroup(ctx context.Context, name string, version int16)
 	out.Group = name
 	d, err := s.broker.DescribeGroup(ctx, name)
 	err = unknownIfUnnamed(name, err)
+	if err == nil && d.Type == streamsgroup.Type { // its members have no form in the classic protocol
+		err = api.Errorf(api.CodeUnknownGroup, "group %q is a streams group", name)
+	}
 	if err != nil {
 		out.ErrorCode, out.ErrorMessage = codeOf(err, group), messageOf(err)
 		if out.ErrorCode == errGroupIDNotFound {

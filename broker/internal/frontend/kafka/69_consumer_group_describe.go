@@ -35,7 +35,7 @@ func (s *service) describeConsumerGroup(ctx context.Context, name string) kmsg.C
 	d, err := s.broker.DescribeGroup(ctx, name)
 	if err == nil && d.Type != typeConsumer {
 		// On this error clients ask DescribeGroups.
-		err = api.Errorf(api.CodeUnknownGroup, "group %q uses the classic protocol", name)
+		err = api.Errorf(api.CodeUnknownGroup, "group %q is a %s group", name, d.Type)
 	}
 	if err != nil {
 		out.ErrorCode, out.ErrorMessage = codeOf(err, group), messageOf(err)

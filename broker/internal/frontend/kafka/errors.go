@@ -102,6 +102,7 @@ const (
 	errInvalidShareSessionEpoch    int16 = 123
 	errInvalidRegexp               int16 = 128
 	errRebootstrapRequired         int16 = 129
+	errStreamsInvalidTopology      int16 = 130
 	errShareSessionLimit           int16 = 133
 )
 

@@ -165,6 +165,8 @@ func init() {
 		from(feature.ShareGroups, reading(on(0, 1, (*service).describeShareGroupOffsets))),
 		from(feature.ShareGroups, on(0, 0, (*service).alterShareGroupOffsets)),
 		from(feature.ShareGroups, on(0, 0, (*service).deleteShareGroupOffsets)),
+		from(feature.StreamsGroups, on(0, 1, (*service).streamsGroupHeartbeat)),
+		from(feature.StreamsGroups, reading(on(0, 1, (*service).streamsGroupDescribe))),
 	)
 }
 

@@ -44,6 +44,7 @@ func TestTenantsUseTheSameNames(t *testing.T) {
 	}{
 		{"kafka", (*user).kafkaWrite, (*user).kafkaRead},
 		{"kafka IDs", (*user).kafkaSessions, (*user).kafkaTopicIDs},
+		{"streams groups", (*user).streamsGroupWrite, (*user).streamsGroupRead},
 		{"grpc", (*user).grpcWrite, (*user).grpcRead},
 		{"sqs", (*user).sqsWrite, (*user).sqsRead},
 		{"pubsub", (*user).pubsubWrite, (*user).pubsubRead},

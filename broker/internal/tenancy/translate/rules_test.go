@@ -61,6 +61,7 @@ var untouched = strings.Fields(`
 	api.GroupProtocol api.JoinResult api.SyncResult record.Record time.Time mq.Message mq.Table mq.ConsumerInfo
 	mq.QueueSettings mq.Connection Read.Release Busy CheckDefinition
 	pulsar.Client pulsar.Stats pulsar.Consumer pulsar.Leader SubscribeRequest.Properties AlterRequest.Properties
+	streamsgroup.Task streamsgroup.Pair streamsgroup.Endpoint Subtopology.ID .Process
 	readers.Kind readers.Action Reader.OrderedAs ListRequest.Name
 	pulsar.User pulsar.Action shard.Action Stream.Name Range.From .Next
 	.MemberID .InstanceID .ClientID .ClientHost .Rack .Protocol .ProtocolType .State .Regex .Reason .Documentation .Unset

@@ -71,6 +71,9 @@ func WriteGroupList(w io.Writer, groups []GroupSummaryJSON) {
 }
 
 func WriteGroup(w io.Writer, g *GroupJSON) {
+	if g.Type == "streams" {
+		cli.Printf(w, "streams ")
+	}
 	cli.Printf(w, "group %s, %s, generation %d, strategy %s, coordinator %s\n", g.Group, g.State, g.Generation,
 		cli.Dash(g.Strategy), cli.Dash(g.Coordinator))
 	if len(g.Members) > 0 {

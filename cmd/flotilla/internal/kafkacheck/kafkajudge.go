@@ -207,11 +207,8 @@ func (j *kafkaJudge) groups(groups []kafkaGroup) {
 		named[strings.ToLower(g.kind)] = append(named[strings.ToLower(g.kind)], g.name)
 	}
 	if names := named["streams"]; len(names) > 0 {
-		j.add(
-			findingMissing,
-			"groups that use the streams protocol (KIP-1071): "+some(names),
-			"set group.protocol=classic in the applications",
-		)
+		j.add(findingByHand, "the settings of streams groups (KIP-1071), such as the number of standbys: "+some(names),
+			"copy them with kafka-configs.sh --entity-type groups")
 	}
 	if names := named["share"]; len(names) > 0 {
 		j.add(findingByHand, "share group offsets, which are mirrored only from Kafka 4.1 or later: "+some(names),

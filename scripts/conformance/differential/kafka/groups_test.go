@@ -13,7 +13,7 @@ type member struct {
 	id                  string
 	instance            *string
 	generation          int32  // or the member epoch
-	protocol            string // "classic", "consumer" or "share", once it has tried to join
+	protocol            string // "classic", "consumer", "share" or "streams", once it has tried to join
 
 	// In the classic protocol:
 	joined  kmsg.JoinGroupResponse // the last successful one
@@ -22,6 +22,8 @@ type member struct {
 	// In the consumer protocol and in share groups:
 	assigned      []kmsg.ConsumerGroupHeartbeatRequestTopic
 	sessionEpochs map[string]int32 // of the share session for each partition
+
+	streams streamsMember
 }
 
 // group returns the group that an argument names, and the route to its coordinator.
@@ -66,6 +68,8 @@ func (s *session) remove(m *member) {
 		ask[kmsg.Response](s, to, &kmsg.ConsumerGroupHeartbeatRequest{Group: m.group, MemberID: m.id, MemberEpoch: -1})
 	case "share":
 		ask[kmsg.Response](s, to, &kmsg.ShareGroupHeartbeatRequest{GroupID: m.group, MemberID: m.id, MemberEpoch: -1})
+	case "streams":
+		ask[kmsg.Response](s, to, &kmsg.StreamsGroupHeartbeatRequest{Group: m.group, MemberID: m.id, MemberEpoch: -1})
 	}
 }
 

@@ -40,6 +40,8 @@ var verbs = map[string]func(*session) []string{
 	"describe-share": (*session).describeShare, "share-offsets": (*session).shareOffsets,
 	"share-seek": (*session).alterShareOffsets, "share-forget": (*session).deleteShareOffsets,
 
+	"streams-beat": (*session).streamsHeartbeat, "describe-streams": (*session).describeStreams,
+
 	"tool": (*session).tool,
 }
 

@@ -14,9 +14,9 @@ import org.apache.kafka.streams.processor.StateRestoreListener;
  * A Kafka Streams application: it counts the words of a topic, and joins two topics whose records are at most five
  * seconds apart, exactly once. It runs until its input ends.
  *
- * Arguments: the brokers, the application's ID, a folder for its state. Topics: lines, orders, payments; what it writes
- * goes to ID-counts and ID-joined. It prints "restored RECORDS" for each partition of a store that it has read from its
- * changelog.
+ * Arguments: the brokers, the application's ID, a folder for its state, the group protocol. Topics: lines, orders,
+ * payments; what it writes goes to ID-counts and ID-joined. It prints "restored RECORDS" for each partition of a store
+ * that it has read from its changelog.
  */
 public class Streams {
     public static void main(String[] args) throws Exception {
@@ -35,7 +35,10 @@ public class Streams {
         config.put(StreamsConfig.DEFAULT_KEY_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
         config.put(StreamsConfig.DEFAULT_VALUE_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
         config.put(StreamsConfig.STATESTORE_CACHE_MAX_BYTES_CONFIG, 0); // every count is written, not only the last one
-        config.put(StreamsConfig.consumerPrefix("session.timeout.ms"), 6000); // the partitions of a killed instance move soon
+        config.put(StreamsConfig.GROUP_PROTOCOL_CONFIG, args[3]);
+        if (args[3].equals("classic")) {
+            config.put(StreamsConfig.consumerPrefix("session.timeout.ms"), 6000); // the partitions of a killed instance move soon
+        }
 
         StreamsBuilder builder = new StreamsBuilder();
         builder.<String, String>stream("lines")
