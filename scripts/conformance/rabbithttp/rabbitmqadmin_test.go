@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"net"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -31,9 +32,11 @@ func TestRabbitmqadmin(t *testing.T) {
 	cluster := clienttest.Start(t, "amqp", "rabbitmq-http")
 	host, port, err := net.SplitHostPort(cluster.Balanced["rabbitmq-http"])
 	must(t, err)
+	config := filepath.Join(t.TempDir(), "empty.conf") // the developer's own file could name another server
+	must(t, os.WriteFile(config, nil, 0o600))
 	run := func(command string, want ...string) {
 		t.Helper()
-		argv := []string{"python3", found[0], "--config", "/dev/null", "--host", host, "--port", port, "--format", "tsv"}
+		argv := []string{"python3", found[0], "--config", config, "--host", host, "--port", port, "--format", "tsv"}
 		out := clienttest.Output(t, clienttest.Command(t, append(argv, strings.Fields(command)...)...))
 		for _, text := range want {
 			if !strings.Contains(out, text) {
