@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/mqmodule"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/mqttmodule"
+	"github.com/flotilla-log/flotilla/broker/internal/offsetstopic/offsetsservice"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/pulsarmodule"
 	"github.com/flotilla-log/flotilla/broker/internal/readers/readersmodule"
@@ -55,6 +56,8 @@ func (b *Broker) openModules(context.Context) error {
 // startModules runs after the replicas open, so that the modules stop while their replicas still work.
 func (b *Broker) startModules(context.Context) error {
 	b.moduleOperations = ops.With(b.modules.Start(), b.groups.StreamsOperations())
+	b.moduleOperations = ops.With(b.moduleOperations,
+		&offsetsservice.Service{Route: b.route, Coordinators: b.coordinators, Metadata: b.Metadata})
 	b.closers = append(b.closers, b.modules.Stop)
 	b.reconciler = reconcile.New(b.moduleHost)
 	b.bindReleased()

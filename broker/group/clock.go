@@ -119,6 +119,7 @@ func (t *term) notSynced(tm timer) []string {
 func (t *term) sweep(tm timer) {
 	t.timers.Set(tm.Key, time.Now().Add(t.c.settings.OffsetsRetentionCheck), 0)
 	t.ledger.Decay()
+	t.closeIdleLogs()
 	t.assigner.lookAtTopics(lookForNew) // a commit may have come after its deleted topic was forgotten
 	if t.expiry() == nil {
 		return

@@ -143,6 +143,10 @@ func payloadOf(ev Event) []byte {
 		return wire.PutInt(b, e.RetentionMs)
 	case *ForgetTopic:
 		return wire.PutUint(wire.PutString(b, e.Topic), uint64(e.Last))
+	case *openLog:
+		return e.payload()
+	case *closeLog:
+		return e.payload()
 	case *PassGaps:
 		return e.payload()
 	case *Heartbeat:
@@ -245,6 +249,10 @@ func (r *reader) payload(kind eventKind) Event {
 		return &Forget{Group: r.Str(), Offsets: r.offsets()}
 	case kindForgetTopic:
 		return &ForgetTopic{Topic: r.Str(), Last: api.PartitionID(r.Uint())}
+	case kindOpenLog:
+		return r.openLog()
+	case kindCloseLog:
+		return r.closeLog()
 	case kindPassGaps:
 		return r.passGaps()
 	case kindTxnCommit:

@@ -12,7 +12,7 @@ type Event interface {
 
 type eventKind uint8
 
-// The kinds, as stored: never renumber.
+// The kinds, as stored: never renumber. Those from 32 on are in offsetslog.go.
 const (
 	kindJoin eventKind = iota + 1
 	kindSync

@@ -39,6 +39,9 @@ type Machine struct {
 	ledger   *pool.Ledger // of the running term, or nil
 	// txnsAdded counts the entries of txns since it was last rebuilt, when it had txnsRebuilt: see noteTxns.
 	txnsAdded, txnsRebuilt int
+
+	logs     offsetsLogs
+	watchers logWatchers
 }
 
 // NewMachine returns a machine without groups.
@@ -97,6 +100,7 @@ func (m *Machine) stepWithLock(
 		return Result{}, nil, nil, m.failed
 	}
 	res, happened = m.step(ev, at, index, limits)
+	m.publish(at)
 	return res, happened, m.observer, nil
 }
 
@@ -116,6 +120,12 @@ func (m *Machine) step(ev Event, at int64, index raftlog.Index, limits Limits) (
 	case *PassGaps:
 		m.passGaps(e)
 		return Result{}, nil
+	case *openLog:
+		m.openLog(e, at)
+		return Result{}, nil
+	case *closeLog:
+		m.closeLog(e)
+		return Result{}, nil
 	case *TxnEnd:
 		m.endTxn(e, limits.Ordered)
 		return Result{}, nil
@@ -123,7 +133,7 @@ func (m *Machine) step(ev Event, at int64, index raftlog.Index, limits Limits) (
 	g := m.groups[ev.groupID()]
 	if g == nil {
 		g = newGroup(ev.groupID())
-		g.fresh, g.since = true, limits.NextPartition
+		g.fresh, g.since, g.log = true, limits.NextPartition, m.logs.of(g.id)
 		if limit := limits.GroupsMax; limit > 0 && len(m.groups) >= limit && creates(ev) {
 			return Result{Err: api.Errorf(api.CodePolicyViolation,
 				"group %q: its coordinator partition has %d groups, the most allowed", g.id, limit)}, nil
@@ -154,6 +164,7 @@ func (m *Machine) keep(g *group, before int64) {
 		m.bytes -= before
 	}
 	if g.state == Dead || (g.fresh && !g.worthKeeping()) {
+		g.touchAll()
 		delete(m.groups, g.id)
 		m.ledger.Set(g.id, 0)
 		return
@@ -206,21 +217,23 @@ func (m *Machine) Checkpoint() ([]byte, error) {
 	last := m.checkpointBytes.Load()
 	b := encodeCheckpoint(m.groups, last+last/8) // Growing the buffer would allocate five times its size.
 	m.checkpointBytes.Store(int64(len(b)))
-	return b, nil
+	return m.logs.wrap(b), nil
 }
 
 // Restore replaces all groups by a checkpoint's; empty bytes mean none. After an error nothing has changed.
 func (m *Machine) Restore(b []byte) error {
 	groups := map[string]*group{}
+	var logs storedLogs
 	if len(b) > 0 {
 		var err error
-		if groups, err = decodeCheckpoint(b); err != nil {
+		if groups, logs, err = decodeMachine(b); err != nil {
 			return fmt.Errorf("group checkpoint: %w", err)
 		}
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.groups, m.txns, m.bytes, m.failed = groups, map[int64]map[string]bool{}, 0, nil
+	m.restoreLogs(logs)
 	for _, g := range groups {
 		m.noteTxns(g)
 		m.bytes += g.bytes()

@@ -38,7 +38,8 @@ func (c *Coordinator) Memory() (used, limit int64) {
 		return 0, 0
 	}
 	usage := t.ledger.Usage()
-	return usage.Used, usage.Limit
+	used, limit = t.machine.tombstoneMemory()
+	return usage.Used + used, usage.Limit + limit
 }
 
 // Waiting returns the bytes of the events that wait to be proposed, and their limit. Both are 0 unless the coordinator
@@ -81,7 +82,7 @@ func (t *term) reserve(ctx context.Context, ev Event) (release func(), err error
 func (g *group) heap() int64 {
 	extra := groupExtra + len(g.id) + len(g.protocolType) + len(g.protocol) + pendingExtra*len(g.pending) +
 		topicExtra*len(g.offsets) + offsetExtra*g.offsetCount + txnExtra*len(g.txns)
-	return g.bytes() + g.memberExtra + int64(extra)
+	return g.bytes() + g.memberExtra + g.logBytes() + int64(extra)
 }
 
 func (m *member) heap() int64 { return m.bytes() + m.extra() }

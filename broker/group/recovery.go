@@ -42,11 +42,12 @@ func (m *Machine) passGaps(e *PassGaps) {
 		gaps[gap.Partition] = gap
 	}
 	for _, g := range m.groups {
-		for _, offsets := range g.offsets {
+		for topic, offsets := range g.offsets {
 			for p, o := range offsets {
 				if gap := gaps[o.partition]; gap.From <= o.offset && o.offset < gap.To {
 					o.offset, o.leaderEpoch = gap.To, -1
 					offsets[p] = o
+					g.touch(api.TopicPartition{Topic: topic, Partition: p})
 				}
 			}
 		}

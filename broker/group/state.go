@@ -90,6 +90,8 @@ type group struct {
 	owners map[api.TopicPartition]*member
 	// fresh: the machine did not have the group before this event.
 	fresh bool
+	// log is where the group's changes are published; nil while nobody reads them.
+	log *offsetsLog
 }
 
 // member is one member's replicated state.
@@ -254,6 +256,7 @@ func (g *group) setOffset(tp api.TopicPartition, o offset) {
 	}
 	g.offsetBytes += int64(len(o.metadata))
 	ps[tp.Partition] = o
+	g.touch(tp)
 }
 
 func (g *group) dropOffset(tp api.TopicPartition) {
@@ -263,6 +266,7 @@ func (g *group) dropOffset(tp api.TopicPartition) {
 		return
 	}
 	delete(ps, tp.Partition)
+	g.touch(tp)
 	g.offsetCount--
 	g.removed++
 	g.offsetBytes -= offsetBytes + int64(len(old.metadata))
@@ -304,7 +308,7 @@ func (m *member) bytes() int64 {
 	return int64(n) + topicsBytes(m.topics) + bytesOfProfile(m.profile)
 }
 
-// recount brings memberBytes up to date after a change of membership.
+// recount brings memberBytes and the offsets log up to date after a change of membership.
 func (g *group) recount() {
 	n := groupBytes + int64(len(g.id))
 	g.memberExtra = 0
@@ -319,6 +323,7 @@ func (g *group) recount() {
 		n += g.app.bytes + int64(len(g.app.shutdownBy))
 	}
 	g.memberBytes = n
+	g.touchMembers()
 }
 
 func (g *group) bytes() int64 { return g.memberBytes + g.offsetBytes + g.txnBytes }

@@ -26,6 +26,7 @@ type term struct {
 	timers   *service.Timers[timerKey]
 	assigner *assigner
 	tickets  txnTickets
+	logReads logReads
 
 	mu      sync.Mutex
 	watches map[string]*watch

@@ -13,8 +13,10 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/controller"
+	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/partition/rounds"
@@ -244,7 +246,7 @@ func (ts *Topics) awaitLeaders(ctx context.Context, name string) {
 // an earlier topic of that name, or its earlier settings.
 func (ts *Topics) changeable(ctx context.Context, name string) (*metadata.Topic, error) {
 	t, err := ts.route.FindTopic(ctx, name)
-	if err == nil && t.Internal {
+	if err == nil && t.Internal || tenancy.Local(name) == coordinators.Topic { // tenants see the latter, too
 		return nil, api.Errorf(api.CodeInvalidTopic, "topic %q is internal and cannot be changed", name)
 	}
 	return t, err

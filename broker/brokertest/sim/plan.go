@@ -54,6 +54,8 @@ type Plan struct {
 	Consumers bool
 	// Commits adds transacted sessions that move messages between queues.
 	Commits bool
+	// OffsetsTopic adds a reader that follows __consumer_offsets.
+	OffsetsTopic bool
 	// Retries adds a queue with the retry rules of SQS and Pub/Sub.
 	Retries bool
 	// FanOut adds a queue with filtered subscriptions.
@@ -188,6 +190,9 @@ func (p Plan) String() string {
 	}
 	if p.Shapes != "" {
 		fmt.Fprintln(&b, "with", p.Shapes, "record shapes")
+	}
+	if p.OffsetsTopic {
+		fmt.Fprintln(&b, "with a reader of the offsets topic")
 	}
 	if p.Commits {
 		fmt.Fprintln(&b, "with transacted sessions")

@@ -105,6 +105,7 @@ type run struct {
 
 	consumers consumerWork
 	commits   commitWork
+	offsets   offsetsWork
 
 	faulting context.Context // ends when the healing begins
 	heal     context.CancelFunc
@@ -163,6 +164,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"publishing", r.startPublishing},
 		{"registered consumers", r.startConsumers},
 		{"transacted sessions", r.startCommits},
+		{"offsets topic", r.startOffsetsTopic},
 		{"streams", r.startStreams},
 		{"growth", r.startGrowth},
 		{"keys", r.startKeys},
@@ -194,6 +196,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"end of publishing", r.endPublishing},
 		{"end of registered consumers", r.endConsumers},
 		{"end of transacted sessions", r.endCommits},
+		{"end of the offsets topic", r.endOffsetsTopic},
 		{"end of streams", r.endStreams},
 		{"end of growth", r.endGrowth},
 		{"end of keys", r.endKeys},

@@ -345,6 +345,7 @@ var scenarios = []Plan{
 		Step{Fault: "judge"}))),
 	seeded(1, consumerFaults()),
 	seeded(1, commitFaults()),
+	seeded(1, offsetsTopicFaults()),
 	seeded(1, withFanOut(replicaFaults("fan-out"))),
 	seeded(1, balanceFaults()),
 	seeded(1, keyFaults("keys-compacted", "compact", false)),

@@ -10,7 +10,9 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/offsetstopic"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/account"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
@@ -124,9 +126,15 @@ func (ad *Admin) texts(s Settings) map[string]string {
 
 // TopicSettings implements api.Configs.
 func (ad *Admin) TopicSettings(ctx context.Context, name string) ([]api.TopicSetting, error) {
+	if tenancy.Local(name) == offsetstopic.Name { // all tenants share it
+		name = offsetstopic.Name
+	}
 	t, err := ad.route.FindTopic(ctx, name)
 	if err != nil {
 		return nil, err
+	}
+	if name == offsetstopic.Name {
+		return ad.DescribeSettings(map[string]string{"cleanup.policy": "compact"}, t.ReplicationFactor), nil
 	}
 	return t.WithOwnDefaults(ad.DescribeSettings(t.Settings, t.ReplicationFactor)), nil
 }

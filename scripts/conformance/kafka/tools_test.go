@@ -63,6 +63,13 @@ var toolCalls = []struct{ call, stdin, want string }{
 		"30000 --group old", "", "Processed a total of 3 messages"},
 	{"kafka-console-consumer --bootstrap-server BROKERS --topic orders --from-beginning --max-messages 3 --timeout-ms " +
 		"30000 --group new --command-property group.protocol=consumer", "", "Processed a total of 3 messages"},
+	{"kafka-console-consumer --bootstrap-server BROKERS --topic __consumer_offsets --from-beginning --timeout-ms 30000 " +
+		"--max-messages 6 --formatter org.apache.kafka.tools.consumer.OffsetsMessageFormatter", "",
+		`"topic":"orders","partition":\d}},"value":{"version":3,"data":{"offset":\d`},
+	{"kafka-console-consumer --bootstrap-server BROKERS --topic __consumer_offsets --from-beginning --timeout-ms 30000 " +
+		"--max-messages 10 --formatter org.apache.kafka.tools.consumer.GroupMetadataMessageFormatter", "",
+		`"value":{"version":3,"data":{"protocolType":"consumer"`},
+	{"kafka-topics --bootstrap-server BROKERS --describe", "", `Topic: __consumer_offsets\s+TopicId`},
 	{"kafka-producer-perf-test --topic orders --num-records 2000 --record-size 100 --throughput -1 " +
 		"--bootstrap-server BROKERS", "", "2000 records sent"},
 	{"kafka-consumer-perf-test --bootstrap-server BROKERS --topic orders --num-records 2000", "", "MB.sec"},

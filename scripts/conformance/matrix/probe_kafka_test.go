@@ -20,7 +20,7 @@ import (
 
 func kafkaStates() []*state {
 	return []*state{kafkaGroup(), kafkaShareGroup(), kafkaStreamsGroup(), kafkaTransactions(), kafkaSequences(),
-		kafkaSettings()}
+		kafkaSettings(), kafkaOffsetsTopic()}
 }
 
 func (s *session) kafka(opts ...kgo.Opt) (*kgo.Client, error) {

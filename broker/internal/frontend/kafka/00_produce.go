@@ -64,6 +64,9 @@ func (s *service) produceTopic(ctx context.Context, r *request, req *kmsg.Produc
 	out.Topic, out.TopicID = in.Topic, in.TopicID
 	out.Partitions = make([]kmsg.ProduceResponseTopicPartition, len(in.Partitions))
 	name, unknown := p.names.of(in.Topic, in.TopicID, req.Version >= 13)
+	if s.isTenantsOffsetsTopic(name) {
+		unknown = errInvalidTopic
+	}
 	for j := range in.Partitions {
 		part := &out.Partitions[j]
 		*part = kmsg.NewProduceResponseTopicPartition()

@@ -201,7 +201,7 @@ func (s *service) nameTargets(targets []fetchTarget) {
 		}
 		f, seen := topics[t.id]
 		if !seen {
-			find := s.broker.TopicName
+			find := s.topicName
 			if t.name == "" && !t.told {
 				find = names.find
 			}
@@ -228,7 +228,7 @@ func (s *service) noteDeleted(targets []fetchTarget, places []int) {
 		t := &targets[i]
 		if last != nil && last.id == t.id {
 			t.unknown = last.unknown
-		} else if _, ok := s.broker.TopicName(t.id); !ok {
+		} else if _, ok := s.topicName(t.id); !ok {
 			t.unknown = s.goneTopic(t.name)
 		}
 		last = t

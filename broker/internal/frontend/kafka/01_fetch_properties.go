@@ -12,7 +12,7 @@ import (
 // fetchComplete fetches records, and adds the text headers of properties that other protocols have stored in their own
 // formats. A mirror gets the stored bytes.
 func (s *service) fetchComplete(ctx context.Context, asked api.FetchRequest) ([]api.FetchResult, error) {
-	results, err := s.broker.Fetch(ctx, asked)
+	results, err := s.fetchRecords(ctx, asked)
 	if err == nil && s.caller.ClientID != mirror.ClientID && completeBatches(results) {
 		trimBatches(results, asked.MaxBytes)
 	}

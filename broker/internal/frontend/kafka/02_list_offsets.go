@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/offsetstopic"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -67,7 +68,7 @@ func (s *service) listOffset(
 	}
 	pos := toPosition(in.Timestamp)
 	pos.Isolation = isolation(req.IsolationLevel)
-	l, err := s.broker.ListOffset(ctx, tp, pos)
+	l, err := s.findOffset(ctx, tp, pos)
 	if err != nil {
 		out.ErrorCode = codeOf(err, data)
 		return out
@@ -84,9 +85,9 @@ func (s *service) listOffset(
 }
 
 // epochAt returns the leader epoch in which the record at an offset was written. At the end of the log it is the
-// present one.
+// present one, and so it is in the offsets topic, whose batches have no epochs.
 func (s *service) epochAt(ctx context.Context, tp api.TopicPartition, pos api.Position, l api.ListedOffset) int32 {
-	if pos.Kind == api.PositionLatest {
+	if pos.Kind == api.PositionLatest || tp.Topic == offsetstopic.Name {
 		return l.LeaderEpoch
 	}
 	fallback := l.LeaderEpoch

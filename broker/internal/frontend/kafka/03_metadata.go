@@ -22,7 +22,7 @@ func (s *service) metadata(ctx context.Context, r *request, req *kmsg.MetadataRe
 	if !(req.Topics == nil || req.Version == 0 && len(req.Topics) == 0) {
 		names, unknown = s.metadataNames(req)
 		if req.AllowAutoTopicCreation || req.Version < 4 {
-			refused = s.autoCreate(ctx, names)
+			refused = s.autoCreate(ctx, s.createOffsetsTopic(ctx, names))
 		}
 	}
 	m, synced := s.current(ctx, names)
@@ -60,7 +60,7 @@ func (s *service) metadata(ctx context.Context, r *request, req *kmsg.MetadataRe
 // returns false if that was not possible: then topics that are called unknown may exist. Metadata without any broker
 // is brought up to date, too.
 func (s *service) current(ctx context.Context, names []string) (api.Metadata, bool) {
-	m := s.broker.Metadata(names)
+	m := s.topicMetadata(ctx, names)
 	leaderless := func(p api.PartitionMetadata) bool { return p.Leader == api.NoBroker }
 	if len(m.Brokers) > 0 && !slices.ContainsFunc(m.Topics, func(t api.TopicMetadata) bool {
 		return t.Unknown || t.Denied || slices.ContainsFunc(t.Partitions, leaderless)
@@ -74,7 +74,7 @@ func (s *service) current(ctx context.Context, names []string) (api.Metadata, bo
 			return now, synced
 		}
 	}
-	return s.broker.Metadata(names), synced
+	return s.topicMetadata(ctx, names), synced
 }
 
 func (s *service) fillCluster(resp *kmsg.MetadataResponse, m api.Metadata, listener string) {

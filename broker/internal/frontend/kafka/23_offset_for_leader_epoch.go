@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/offsetstopic"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -38,10 +39,10 @@ func (s *service) epochEnd(
 	out := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 	out.Partition, out.LeaderEpoch, out.EndOffset = in.Partition, -1, -1
 	tp := api.TopicPartition{Topic: topic, Partition: in.Partition}
-	first, err := s.broker.ListOffset(ctx, tp, api.Position{Kind: api.PositionEarliest})
+	first, err := s.findOffset(ctx, tp, api.Position{Kind: api.PositionEarliest})
 	var last api.ListedOffset
 	if err == nil {
-		last, err = s.broker.ListOffset(ctx, tp, api.Position{Kind: api.PositionLatest})
+		last, err = s.findOffset(ctx, tp, api.Position{Kind: api.PositionLatest})
 	}
 	if err != nil {
 		out.ErrorCode = codeOf(err, data)
@@ -53,7 +54,7 @@ func (s *service) epochEnd(
 	switch {
 	case in.LeaderEpoch < 0 || in.LeaderEpoch > last.LeaderEpoch:
 		return out // undefined
-	case in.LeaderEpoch == last.LeaderEpoch:
+	case in.LeaderEpoch == last.LeaderEpoch, topic == offsetstopic.Name: // that topic has no epochs
 		out.LeaderEpoch, out.EndOffset = in.LeaderEpoch, int64(last.Offset)
 		return out
 	}

@@ -6,6 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/offsetstopic"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
 // DescribeProducers, version 0 (KIP-664), lists the idempotent producers that this broker's replica of a partition
@@ -32,6 +34,9 @@ func (s *service) producersOf(ctx context.Context, tp api.TopicPartition) kmsg.D
 	out := kmsg.NewDescribeProducersResponseTopicPartition()
 	out.Partition = tp.Partition
 	list, err := s.broker.Producers(ctx, tp)
+	if tp.Topic == offsetstopic.Name && !ops.IsRefusal(err) {
+		return out // it has no producers, and tools that look for hanging transactions ask all listed topics
+	}
 	if err != nil {
 		out.ErrorCode, out.ErrorMessage = codeOf(err, data), messageOf(err)
 		return out

@@ -88,14 +88,17 @@ func (s *service) topicsOfPage(
 			return nil, "" // the response has no error code, so use the metadata of all topics
 		}
 		if partitions <= 0 {
-			return names, t.Name
+			return s.withOffsetsTopic(ctx, names, from.Topic, t.Name), t.Name
 		}
 		names, partitions = append(names, t.Name), partitions-int(t.Partitions)
 		if t.Name == from.Topic {
 			partitions += int(min(max(from.Partition, 0), t.Partitions))
 		}
 	}
-	return names, ""
+	if names == nil {
+		return nil, ""
+	}
+	return s.withOffsetsTopic(ctx, names, from.Topic, ""), ""
 }
 
 func cursor(topic string, partition int) *kmsg.DescribeTopicPartitionsResponseNextCursor {

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/offsetstopic"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -38,7 +39,8 @@ func (s *service) unresolvedTopic(id [16]byte) int16 {
 	}
 	stored, ok := s.opts.TopicName(id)
 	tenant, name := tenancy.Split(stored)
-	if ok && tenant == tenancy.OfCaller(&s.caller) && s.broker.Metadata([]string{name}).Topics[0].Denied {
+	own := tenant == tenancy.OfCaller(&s.caller) || stored == offsetstopic.Name
+	if ok && own && s.broker.Metadata([]string{name}).Topics[0].Denied {
 		return errTopicAuthorizationFailed
 	}
 	return errUnknownTopicID
@@ -47,11 +49,11 @@ func (s *service) unresolvedTopic(id [16]byte) int16 {
 // find looks for the topic that has an ID. The client may have the ID from a broker that knows more than this one, so
 // the metadata is brought up to date for the first ID that is not known. That is enough for all others in the request.
 func (n *topicNames) find(id [16]byte) (name string, ok bool) {
-	if name, ok = n.s.broker.TopicName(id); ok {
+	if name, ok = n.s.topicName(id); ok {
 		return name, true
 	}
 	n.synced.Do(func() { n.s.broker.SyncMetadata(n.s.aborting) })
-	return n.s.broker.TopicName(id)
+	return n.s.topicName(id)
 }
 
 // once returns the elements of a list without repetitions. What a request names is described once, or the answer could

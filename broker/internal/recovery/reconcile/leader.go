@@ -163,6 +163,9 @@ func (w *work) finish(ctx context.Context, p led) error {
 		if err := p.coordinators.Transactions.ForgetAll(ctx); err != nil {
 			return err
 		}
+		if err := p.coordinators.Groups.ResetOffsetsTopic(ctx); err != nil {
+			return err
+		}
 	}
 	return p.coordinators.Groups.PassGaps(ctx, w.Gaps)
 }

@@ -297,9 +297,9 @@
 - id: offsets-topic
   page: kafka.md
   subject: "`__consumer_offsets`"
-  real: It is a topic.
-  flotilla: It is not listed in Metadata.
-  reason: It holds Raft commands, not records.
+  real: It is the log in which the coordinators store groups. An administrator can change its settings.
+  flotilla: It is a [read-only view](#the-offsets-topic) of the groups, and cannot be changed.
+  reason: The coordinators store Raft commands, not records.
   untested: Kafka's answer depends on whether any group has existed.
 
 - id: marker-timestamps

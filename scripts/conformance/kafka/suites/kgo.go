@@ -14,13 +14,7 @@ func kgoParts(records int) []part {
 	const module, pkg = "github.com/twmb/franz-go", "./pkg/kgo"
 	const large = "TestTxnEtl|TestGroupETL|TestShareGroupETL"
 	return []part{
-		{name: "kgo", module: module, pkg: pkg, run: ".", skip: large, timeout: 8 * time.Minute, env: env, must: kgoExpected},
-		{name: "kgo, extract, transform and load", module: module, pkg: pkg, run: large, timeout: 15 * time.Minute, env: env,
-			must: kgoExpected},
+		{name: "kgo", module: module, pkg: pkg, run: ".", skip: large, timeout: 8 * time.Minute, env: env},
+		{name: "kgo, extract, transform and load", module: module, pkg: pkg, run: large, timeout: 15 * time.Minute, env: env},
 	}
-}
-
-// kgoExpected are tests that must fail, and why.
-var kgoExpected = expected{
-	"TestConsumeRegex": "it looks for __consumer_offsets in the list of all topics, which leaves internal topics out",
 }
