@@ -229,16 +229,20 @@ conformance-pulsar: build ## Run Pulsar's Java client and pulsar-perf while brok
 	javac -encoding UTF-8 -proc:none -cp 'bin/pulsar-jars/*:bin/pulsar-admin-jars/*' -d bin/pulsar-classes scripts/conformance/pulsar/*.java
 	$(GO) -C scripts/conformance/pulsar test -count=1 -v . $(ARGS)
 
-conformance-kinesis: build ## Run the AWS SDKs against the Kinesis listener (needs Java, Maven, Python and npm)
+conformance-kinesis: build ## Run the AWS SDKs, Flink and KCL against the Kinesis listener (needs Java, Maven, Python and npm)
 	@test -d bin/kinesis-jars || mvn -q -B -f scripts/conformance/kinesis/pom.xml dependency:copy-dependencies \
 		-DoutputDirectory='$(CURDIR)/bin/kinesis-jars'
 	@test -d bin/kinesis-flink || mvn -q -B -f scripts/conformance/kinesis/flink.xml dependency:copy-dependencies \
 		-DoutputDirectory='$(CURDIR)/bin/kinesis-flink'
+	@test -d bin/kinesis-kcl || mvn -q -B -f scripts/conformance/kinesis/kcl.xml dependency:copy-dependencies \
+		-DoutputDirectory='$(CURDIR)/bin/kinesis-kcl'
+	@test -d bin/kinesis-moto || python3 -m pip install --quiet --disable-pip-version-check --target bin/kinesis-moto \
+		--requirement scripts/conformance/kinesis/dynamodb.txt
 	@test -d bin/kinesis-python || python3 -m pip install --quiet --disable-pip-version-check --target bin/kinesis-python \
 		--requirement scripts/conformance/kinesis/requirements.txt
 	@test -d bin/kinesis-js/node_modules || { mkdir -p bin/kinesis-js && cd bin/kinesis-js && \
 		cp ../../scripts/conformance/kinesis/package*.json . && npm ci --no-audit --no-fund --ignore-scripts; }
-	$(GO) -C scripts/conformance/kinesis test -count=1 -v . $(ARGS)
+	$(GO) -C scripts/conformance/kinesis test -count=1 -timeout 20m -v . $(ARGS)
 
 conformance-sqs: build ## Test with the AWS SDKs for Go and, if installed, Python (boto3, Celery), Java and JavaScript
 	@test -x bin/sqs-python/bin/python || ! command -v python3 >/dev/null || python3 -m venv bin/sqs-python

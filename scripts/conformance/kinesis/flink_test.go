@@ -1,8 +1,6 @@
 package conformance
 
 import (
-	"bufio"
-	"bytes"
 	"fmt"
 	"testing"
 
@@ -72,17 +70,7 @@ func startFlink(t *testing.T, addr, stream, reader string) (await func(total int
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "--add-opens=java.base/java.util=ALL-UNNAMED",
 		"--add-opens=java.base/java.lang=ALL-UNNAMED", "-cp", clienttest.Built("kinesis-flink/*"), "Flink.java",
 		stream, reader)
-	var log bytes.Buffer
-	cmd.Stderr = &log
-	stdout, err := cmd.StdoutPipe()
-	clienttest.Must(t, err)
-	clienttest.Must(t, cmd.Start())
-	t.Cleanup(func() {
-		if _ = cmd.Wait(); t.Failed() { // the end of the test has killed it
-			t.Log(&log)
-		}
-	})
-	lines, read, seen := bufio.NewReader(stdout), 0, map[int]bool{}
+	lines, read, seen := outputOf(t, cmd), 0, map[int]bool{}
 	return func(total int) {
 		for ; read < total; read++ {
 			var n int
