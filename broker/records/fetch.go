@@ -294,7 +294,8 @@ func (f *fetch) locate(i int) (readable bool) {
 	}
 	f.parts[i].replica = r
 	out.Offsets, out.LeaderEpoch = r.Offsets(), int32(term)
-	if out.PreferredReplica, _ = l.preferred(f.req, p, r); out.PreferredReplica != nil {
+	out.PreferredReplica, _ = l.preferred(f.req, p, r)
+	if out.PreferredReplica != nil {
 		return false
 	}
 	if p.Offset >= out.LogStart {
