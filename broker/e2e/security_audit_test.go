@@ -83,7 +83,7 @@ UpdateFeatures ConsumerGroupHeartbeat ConsumerGroupDescribe ListConfigResources 
 Routing/ListExchanges Routing/ListBindings Routing/ListRoutedQueues Routing/ListConnections Routing/ListConsumers
 Routing/ExportDefinitions Routing/ImportDefinitions
 ShareFetch ShareAcknowledge DescribeShareGroupOffsets QueueAdmin/Redrive QueueManagement/MoveMessages
-	Queues/Send Queues/Receive Queues/Take Queues/Settle
+QueueManagement/ImportMessages Queues/Send Queues/Receive Queues/Take Queues/Settle
 Queues/Count Queues/Browse Queues/ListSubscribers StreamsGroupHeartbeat StreamsGroupDescribe
 `
 

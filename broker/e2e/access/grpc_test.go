@@ -70,6 +70,13 @@ var grpcWays = ways{listener: "grpc", in: []path{
 			}
 		}
 	}},
+	{name: "ImportMessages", kinds: aQueue | anAMQPQueue, open: func(t *trial) func() {
+		return func() {
+			t.note(errorOf(pb.NewQueueManagementClient(t.grpc()).ImportMessages(t.ctx, &pb.ImportMessagesRequest{
+				Vhost: "/", Queue: t.name, Messages: []*pb.ImportedMessage{{Body: []byte(t.body)}},
+			})))
+		}
+	}},
 }, out: []path{
 	{name: "Read", kinds: aLog, open: func(t *trial) func() {
 		return func() { t.receive(pb.NewLogClient(t.grpc()).Read(t.ctx, &pb.ReadRequest{Topic: t.name, Decode: true})) }

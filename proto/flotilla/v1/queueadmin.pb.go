@@ -404,6 +404,182 @@ func (*CreateSubscriptionQueueResponse) Descriptor() ([]byte, []int) {
 	return file_flotilla_v1_queueadmin_proto_rawDescGZIP(), []int{6}
 }
 
+type ImportMessagesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Vhost string                 `protobuf:"bytes,1,opt,name=vhost,proto3" json:"vhost,omitempty"`
+	Queue string                 `protobuf:"bytes,2,opt,name=queue,proto3" json:"queue,omitempty"`
+	// At most 1,000.
+	Messages      []*ImportedMessage `protobuf:"bytes,3,rep,name=messages,proto3" json:"messages,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportMessagesRequest) Reset() {
+	*x = ImportMessagesRequest{}
+	mi := &file_flotilla_v1_queueadmin_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportMessagesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportMessagesRequest) ProtoMessage() {}
+
+func (x *ImportMessagesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_queueadmin_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportMessagesRequest.ProtoReflect.Descriptor instead.
+func (*ImportMessagesRequest) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_queueadmin_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ImportMessagesRequest) GetVhost() string {
+	if x != nil {
+		return x.Vhost
+	}
+	return ""
+}
+
+func (x *ImportMessagesRequest) GetQueue() string {
+	if x != nil {
+		return x.Queue
+	}
+	return ""
+}
+
+func (x *ImportMessagesRequest) GetMessages() []*ImportedMessage {
+	if x != nil {
+		return x.Messages
+	}
+	return nil
+}
+
+// ImportedMessage is a message as an AMQP 0-9-1 consumer has received it.
+type ImportedMessage struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Exchange   []byte                 `protobuf:"bytes,1,opt,name=exchange,proto3" json:"exchange,omitempty"`
+	RoutingKey []byte                 `protobuf:"bytes,2,opt,name=routing_key,json=routingKey,proto3" json:"routing_key,omitempty"`
+	// The property flags and the property list of the content header, or empty.
+	Properties    []byte `protobuf:"bytes,3,opt,name=properties,proto3" json:"properties,omitempty"`
+	Body          []byte `protobuf:"bytes,4,opt,name=body,proto3" json:"body,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportedMessage) Reset() {
+	*x = ImportedMessage{}
+	mi := &file_flotilla_v1_queueadmin_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportedMessage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportedMessage) ProtoMessage() {}
+
+func (x *ImportedMessage) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_queueadmin_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportedMessage.ProtoReflect.Descriptor instead.
+func (*ImportedMessage) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_queueadmin_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ImportedMessage) GetExchange() []byte {
+	if x != nil {
+		return x.Exchange
+	}
+	return nil
+}
+
+func (x *ImportedMessage) GetRoutingKey() []byte {
+	if x != nil {
+		return x.RoutingKey
+	}
+	return nil
+}
+
+func (x *ImportedMessage) GetProperties() []byte {
+	if x != nil {
+		return x.Properties
+	}
+	return nil
+}
+
+func (x *ImportedMessage) GetBody() []byte {
+	if x != nil {
+		return x.Body
+	}
+	return nil
+}
+
+type ImportMessagesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// For each message, whether a quorum has it on disk.
+	Stored        []bool `protobuf:"varint,1,rep,packed,name=stored,proto3" json:"stored,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportMessagesResponse) Reset() {
+	*x = ImportMessagesResponse{}
+	mi := &file_flotilla_v1_queueadmin_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportMessagesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportMessagesResponse) ProtoMessage() {}
+
+func (x *ImportMessagesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_queueadmin_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportMessagesResponse.ProtoReflect.Descriptor instead.
+func (*ImportMessagesResponse) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_queueadmin_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ImportMessagesResponse) GetStored() []bool {
+	if x != nil {
+		return x.Stored
+	}
+	return nil
+}
+
 var File_flotilla_v1_queueadmin_proto protoreflect.FileDescriptor
 
 const file_flotilla_v1_queueadmin_proto_rawDesc = "" +
@@ -441,13 +617,28 @@ const file_flotilla_v1_queueadmin_proto_rawDesc = "" +
 	"\bSetEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"!\n" +
-	"\x1fCreateSubscriptionQueueResponse2T\n" +
+	"\x1fCreateSubscriptionQueueResponse\"}\n" +
+	"\x15ImportMessagesRequest\x12\x14\n" +
+	"\x05vhost\x18\x01 \x01(\tR\x05vhost\x12\x14\n" +
+	"\x05queue\x18\x02 \x01(\tR\x05queue\x128\n" +
+	"\bmessages\x18\x03 \x03(\v2\x1c.flotilla.v1.ImportedMessageR\bmessages\"\x82\x01\n" +
+	"\x0fImportedMessage\x12\x1a\n" +
+	"\bexchange\x18\x01 \x01(\fR\bexchange\x12\x1f\n" +
+	"\vrouting_key\x18\x02 \x01(\fR\n" +
+	"routingKey\x12\x1e\n" +
+	"\n" +
+	"properties\x18\x03 \x01(\fR\n" +
+	"properties\x12\x12\n" +
+	"\x04body\x18\x04 \x01(\fR\x04body\"0\n" +
+	"\x16ImportMessagesResponse\x12\x16\n" +
+	"\x06stored\x18\x01 \x03(\bR\x06stored2T\n" +
 	"\n" +
 	"QueueAdmin\x12F\n" +
-	"\aRedrive\x12\x1b.flotilla.v1.RedriveRequest\x1a\x1c.flotilla.v1.RedriveResponse0\x012\xde\x01\n" +
+	"\aRedrive\x12\x1b.flotilla.v1.RedriveRequest\x1a\x1c.flotilla.v1.RedriveResponse0\x012\xb9\x02\n" +
 	"\x0fQueueManagement\x12t\n" +
 	"\x17CreateSubscriptionQueue\x12+.flotilla.v1.CreateSubscriptionQueueRequest\x1a,.flotilla.v1.CreateSubscriptionQueueResponse\x12U\n" +
-	"\fMoveMessages\x12 .flotilla.v1.MoveMessagesRequest\x1a!.flotilla.v1.MoveMessagesResponse0\x01B?Z=github.com/flotilla-log/flotilla/proto/flotilla/v1;flotillav1b\x06proto3"
+	"\fMoveMessages\x12 .flotilla.v1.MoveMessagesRequest\x1a!.flotilla.v1.MoveMessagesResponse0\x01\x12Y\n" +
+	"\x0eImportMessages\x12\".flotilla.v1.ImportMessagesRequest\x1a#.flotilla.v1.ImportMessagesResponseB?Z=github.com/flotilla-log/flotilla/proto/flotilla/v1;flotillav1b\x06proto3"
 
 var (
 	file_flotilla_v1_queueadmin_proto_rawDescOnce sync.Once
@@ -461,7 +652,7 @@ func file_flotilla_v1_queueadmin_proto_rawDescGZIP() []byte {
 	return file_flotilla_v1_queueadmin_proto_rawDescData
 }
 
-var file_flotilla_v1_queueadmin_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_flotilla_v1_queueadmin_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_flotilla_v1_queueadmin_proto_goTypes = []any{
 	(*RedriveRequest)(nil),                  // 0: flotilla.v1.RedriveRequest
 	(*RedriveResponse)(nil),                 // 1: flotilla.v1.RedriveResponse
@@ -470,31 +661,37 @@ var file_flotilla_v1_queueadmin_proto_goTypes = []any{
 	(*MoveMessagesResponse)(nil),            // 4: flotilla.v1.MoveMessagesResponse
 	(*CreateSubscriptionQueueRequest)(nil),  // 5: flotilla.v1.CreateSubscriptionQueueRequest
 	(*CreateSubscriptionQueueResponse)(nil), // 6: flotilla.v1.CreateSubscriptionQueueResponse
-	nil,                                     // 7: flotilla.v1.RedriveRequest.EndOffsetsEntry
-	nil,                                     // 8: flotilla.v1.RedriveResponse.EndOffsetsEntry
-	nil,                                     // 9: flotilla.v1.CreateSubscriptionQueueRequest.SetEntry
-	(*QueueRef)(nil),                        // 10: flotilla.v1.QueueRef
+	(*ImportMessagesRequest)(nil),           // 7: flotilla.v1.ImportMessagesRequest
+	(*ImportedMessage)(nil),                 // 8: flotilla.v1.ImportedMessage
+	(*ImportMessagesResponse)(nil),          // 9: flotilla.v1.ImportMessagesResponse
+	nil,                                     // 10: flotilla.v1.RedriveRequest.EndOffsetsEntry
+	nil,                                     // 11: flotilla.v1.RedriveResponse.EndOffsetsEntry
+	nil,                                     // 12: flotilla.v1.CreateSubscriptionQueueRequest.SetEntry
+	(*QueueRef)(nil),                        // 13: flotilla.v1.QueueRef
 }
 var file_flotilla_v1_queueadmin_proto_depIdxs = []int32{
-	10, // 0: flotilla.v1.RedriveRequest.queue:type_name -> flotilla.v1.QueueRef
-	7,  // 1: flotilla.v1.RedriveRequest.end_offsets:type_name -> flotilla.v1.RedriveRequest.EndOffsetsEntry
-	8,  // 2: flotilla.v1.RedriveResponse.end_offsets:type_name -> flotilla.v1.RedriveResponse.EndOffsetsEntry
+	13, // 0: flotilla.v1.RedriveRequest.queue:type_name -> flotilla.v1.QueueRef
+	10, // 1: flotilla.v1.RedriveRequest.end_offsets:type_name -> flotilla.v1.RedriveRequest.EndOffsetsEntry
+	11, // 2: flotilla.v1.RedriveResponse.end_offsets:type_name -> flotilla.v1.RedriveResponse.EndOffsetsEntry
 	0,  // 3: flotilla.v1.MoveMessagesRequest.redrive:type_name -> flotilla.v1.RedriveRequest
 	3,  // 4: flotilla.v1.MoveMessagesRequest.messages:type_name -> flotilla.v1.MessagePosition
 	1,  // 5: flotilla.v1.MoveMessagesResponse.progress:type_name -> flotilla.v1.RedriveResponse
-	10, // 6: flotilla.v1.CreateSubscriptionQueueRequest.queue:type_name -> flotilla.v1.QueueRef
-	9,  // 7: flotilla.v1.CreateSubscriptionQueueRequest.set:type_name -> flotilla.v1.CreateSubscriptionQueueRequest.SetEntry
-	0,  // 8: flotilla.v1.QueueAdmin.Redrive:input_type -> flotilla.v1.RedriveRequest
-	5,  // 9: flotilla.v1.QueueManagement.CreateSubscriptionQueue:input_type -> flotilla.v1.CreateSubscriptionQueueRequest
-	2,  // 10: flotilla.v1.QueueManagement.MoveMessages:input_type -> flotilla.v1.MoveMessagesRequest
-	1,  // 11: flotilla.v1.QueueAdmin.Redrive:output_type -> flotilla.v1.RedriveResponse
-	6,  // 12: flotilla.v1.QueueManagement.CreateSubscriptionQueue:output_type -> flotilla.v1.CreateSubscriptionQueueResponse
-	4,  // 13: flotilla.v1.QueueManagement.MoveMessages:output_type -> flotilla.v1.MoveMessagesResponse
-	11, // [11:14] is the sub-list for method output_type
-	8,  // [8:11] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	13, // 6: flotilla.v1.CreateSubscriptionQueueRequest.queue:type_name -> flotilla.v1.QueueRef
+	12, // 7: flotilla.v1.CreateSubscriptionQueueRequest.set:type_name -> flotilla.v1.CreateSubscriptionQueueRequest.SetEntry
+	8,  // 8: flotilla.v1.ImportMessagesRequest.messages:type_name -> flotilla.v1.ImportedMessage
+	0,  // 9: flotilla.v1.QueueAdmin.Redrive:input_type -> flotilla.v1.RedriveRequest
+	5,  // 10: flotilla.v1.QueueManagement.CreateSubscriptionQueue:input_type -> flotilla.v1.CreateSubscriptionQueueRequest
+	2,  // 11: flotilla.v1.QueueManagement.MoveMessages:input_type -> flotilla.v1.MoveMessagesRequest
+	7,  // 12: flotilla.v1.QueueManagement.ImportMessages:input_type -> flotilla.v1.ImportMessagesRequest
+	1,  // 13: flotilla.v1.QueueAdmin.Redrive:output_type -> flotilla.v1.RedriveResponse
+	6,  // 14: flotilla.v1.QueueManagement.CreateSubscriptionQueue:output_type -> flotilla.v1.CreateSubscriptionQueueResponse
+	4,  // 15: flotilla.v1.QueueManagement.MoveMessages:output_type -> flotilla.v1.MoveMessagesResponse
+	9,  // 16: flotilla.v1.QueueManagement.ImportMessages:output_type -> flotilla.v1.ImportMessagesResponse
+	13, // [13:17] is the sub-list for method output_type
+	9,  // [9:13] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_flotilla_v1_queueadmin_proto_init() }
@@ -509,7 +706,7 @@ func file_flotilla_v1_queueadmin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_flotilla_v1_queueadmin_proto_rawDesc), len(file_flotilla_v1_queueadmin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

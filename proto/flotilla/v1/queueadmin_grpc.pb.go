@@ -142,14 +142,15 @@ var QueueAdmin_ServiceDesc = grpc.ServiceDesc{
 const (
 	QueueManagement_CreateSubscriptionQueue_FullMethodName = "/flotilla.v1.QueueManagement/CreateSubscriptionQueue"
 	QueueManagement_MoveMessages_FullMethodName            = "/flotilla.v1.QueueManagement/MoveMessages"
+	QueueManagement_ImportMessages_FullMethodName          = "/flotilla.v1.QueueManagement/ImportMessages"
 )
 
 // QueueManagementClient is the client API for QueueManagement service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// QueueManagement creates queues on topics, and moves chosen messages. Any broker answers for any queue. Older brokers
-// answer UNIMPLEMENTED.
+// QueueManagement creates queues on topics, and moves and imports messages. Any broker answers for any queue. Older
+// brokers answer UNIMPLEMENTED.
 type QueueManagementClient interface {
 	// CreateSubscriptionQueue creates a subscription whose name is a queue for AMQP, STOMP, JMS and SQS. The topic need
 	// not be a queue. If that queue exists, the call only changes its settings. Queues.DropSubscription removes it.
@@ -159,6 +160,10 @@ type QueueManagementClient interface {
 	// MoveMessages is QueueAdmin.Redrive with a destination, or for chosen messages. It is a method of its own, because
 	// a broker that ignored these fields would move other messages, or move them elsewhere.
 	MoveMessages(ctx context.Context, in *MoveMessagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[MoveMessagesResponse], error)
+	// ImportMessages stores messages from another AMQP broker in a durable queue, in order, without routing them. It fails
+	// only if no message is known to be stored, so a caller that sends the others again learns why they were not. Without
+	// messages, it only checks the queue.
+	ImportMessages(ctx context.Context, in *ImportMessagesRequest, opts ...grpc.CallOption) (*ImportMessagesResponse, error)
 }
 
 type queueManagementClient struct {
@@ -198,12 +203,22 @@ func (c *queueManagementClient) MoveMessages(ctx context.Context, in *MoveMessag
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type QueueManagement_MoveMessagesClient = grpc.ServerStreamingClient[MoveMessagesResponse]
 
+func (c *queueManagementClient) ImportMessages(ctx context.Context, in *ImportMessagesRequest, opts ...grpc.CallOption) (*ImportMessagesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ImportMessagesResponse)
+	err := c.cc.Invoke(ctx, QueueManagement_ImportMessages_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // QueueManagementServer is the server API for QueueManagement service.
 // All implementations must embed UnimplementedQueueManagementServer
 // for forward compatibility.
 //
-// QueueManagement creates queues on topics, and moves chosen messages. Any broker answers for any queue. Older brokers
-// answer UNIMPLEMENTED.
+// QueueManagement creates queues on topics, and moves and imports messages. Any broker answers for any queue. Older
+// brokers answer UNIMPLEMENTED.
 type QueueManagementServer interface {
 	// CreateSubscriptionQueue creates a subscription whose name is a queue for AMQP, STOMP, JMS and SQS. The topic need
 	// not be a queue. If that queue exists, the call only changes its settings. Queues.DropSubscription removes it.
@@ -213,6 +228,10 @@ type QueueManagementServer interface {
 	// MoveMessages is QueueAdmin.Redrive with a destination, or for chosen messages. It is a method of its own, because
 	// a broker that ignored these fields would move other messages, or move them elsewhere.
 	MoveMessages(*MoveMessagesRequest, grpc.ServerStreamingServer[MoveMessagesResponse]) error
+	// ImportMessages stores messages from another AMQP broker in a durable queue, in order, without routing them. It fails
+	// only if no message is known to be stored, so a caller that sends the others again learns why they were not. Without
+	// messages, it only checks the queue.
+	ImportMessages(context.Context, *ImportMessagesRequest) (*ImportMessagesResponse, error)
 	mustEmbedUnimplementedQueueManagementServer()
 }
 
@@ -228,6 +247,9 @@ func (UnimplementedQueueManagementServer) CreateSubscriptionQueue(context.Contex
 }
 func (UnimplementedQueueManagementServer) MoveMessages(*MoveMessagesRequest, grpc.ServerStreamingServer[MoveMessagesResponse]) error {
 	return status.Error(codes.Unimplemented, "method MoveMessages not implemented")
+}
+func (UnimplementedQueueManagementServer) ImportMessages(context.Context, *ImportMessagesRequest) (*ImportMessagesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ImportMessages not implemented")
 }
 func (UnimplementedQueueManagementServer) mustEmbedUnimplementedQueueManagementServer() {}
 func (UnimplementedQueueManagementServer) testEmbeddedByValue()                         {}
@@ -279,6 +301,24 @@ func _QueueManagement_MoveMessages_Handler(srv interface{}, stream grpc.ServerSt
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type QueueManagement_MoveMessagesServer = grpc.ServerStreamingServer[MoveMessagesResponse]
 
+func _QueueManagement_ImportMessages_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ImportMessagesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(QueueManagementServer).ImportMessages(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: QueueManagement_ImportMessages_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(QueueManagementServer).ImportMessages(ctx, req.(*ImportMessagesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // QueueManagement_ServiceDesc is the grpc.ServiceDesc for QueueManagement service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -289,6 +329,10 @@ var QueueManagement_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "CreateSubscriptionQueue",
 			Handler:    _QueueManagement_CreateSubscriptionQueue_Handler,
+		},
+		{
+			MethodName: "ImportMessages",
+			Handler:    _QueueManagement_ImportMessages_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

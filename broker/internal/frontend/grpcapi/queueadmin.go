@@ -7,6 +7,8 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/admin/queueadmin"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/mqadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -28,6 +30,20 @@ func (s *queueAdminService) CreateSubscriptionQueue(
 		return nil, toStatus(err)
 	}
 	return &pb.CreateSubscriptionQueueResponse{}, nil
+}
+
+func (s *queueAdminService) ImportMessages(
+	ctx context.Context, req *pb.ImportMessagesRequest,
+) (*pb.ImportMessagesResponse, error) {
+	messages := mqadmin.Map(req.GetMessages(), func(m *pb.ImportedMessage) mqadmin.ImportedMessage {
+		return mqadmin.ImportedMessage{Exchange: string(m.GetExchange()), RoutingKey: string(m.GetRoutingKey()),
+			Properties: m.GetProperties(), Body: m.GetBody()}
+	})
+	stored, err := routingOf(ctx).ImportMessages(ctx, mq.Name{VHost: req.GetVhost(), Name: req.GetQueue()}, messages)
+	if err != nil {
+		return nil, routingStatus(err)
+	}
+	return &pb.ImportMessagesResponse{Stored: stored}, nil
 }
 
 func (s *queueAdminService) Redrive(req *pb.RedriveRequest, out grpc.ServerStreamingServer[pb.RedriveResponse]) error {

@@ -27,6 +27,8 @@ var usages = map[string]api.Usage{
 	pb.Log_Read_FullMethodName: api.UsesFetch, pb.Queues_Take_FullMethodName: api.UsesFetch,
 	pb.Queues_Browse_FullMethodName: api.UsesFetch,
 	pb.Keys_ReadKey_FullMethodName:  api.UsesFetch, pb.Keys_AppendKey_FullMethodName: api.UsesProduce,
+
+	pb.QueueManagement_ImportMessages_FullMethodName: api.UsesProduce,
 }
 
 // mutates are the methods with a quota on the partitions that they create and delete (KIP-599).

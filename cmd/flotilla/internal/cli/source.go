@@ -51,13 +51,23 @@ func (s *MirrorSourceFlags) Load() (out client.MirrorSource, err error) {
 			return out, UsageErrorf("--%s-%s: %v", s.Prefix, f.flag, err)
 		}
 	}
-	line, _, _ := strings.Cut(out.Password, "\n")
-	out.Password = strings.TrimSuffix(line, "\r")
+	out.Password = passwordIn(out.Password)
 	out.TLS = s.TLS || cmp.Or(s.CaFile, s.CertFile, s.KeyFile, s.ServerName) != ""
 	if s.User != "" {
 		out.Mechanism = strings.ToUpper(cmp.Or(s.Mechanism, "SCRAM-SHA-512"))
 	}
 	return out, nil
+}
+
+// ReadPassword returns the password for another system from the first line of a file.
+func ReadPassword(path string) (string, error) {
+	text, err := readMirrorFile(path)
+	return passwordIn(text), err
+}
+
+func passwordIn(text string) string {
+	line, _, _ := strings.Cut(strings.TrimPrefix(text, "\uFEFF"), "\n")
+	return strings.TrimSuffix(line, "\r")
 }
 
 func readMirrorFile(path string) (string, error) {

@@ -39,7 +39,7 @@ deletes a queue, and 'flotilla consume' reads all retained messages, including a
   flotilla queue receive mails -- ./send-mail`,
 	}, queueCreateCommand(a), queueSendCommand(a), queueReceiveCommand(a), queueListCommand(a), queueStatsCommand(a),
 		queuePeekCommand(a), queuePurgeCommand(a), queueRedriveCommand(a), queueRequestCommand(a),
-		queueSubscribeCommand(a), queueSubscriptionsCommand(a), queueDropCommand(a))
+		queueSubscribeCommand(a), queueSubscriptionsCommand(a), queueDropCommand(a), queueImportCommand(a))
 }
 
 // deadSuffix ends the names of the dead-letter queues that create makes.

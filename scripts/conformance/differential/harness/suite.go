@@ -39,6 +39,8 @@ type Suite struct {
 	// Replays reports whether this machine can run a scenario's client without the real server's packages. It is nil if
 	// all clients are written in Go. The other scenarios run only with -real.
 	Replays func(Scenario) bool
+	// Migrate, if set, tests a move from the real server to Flotilla.
+	Migrate func(t *testing.T, from, to *Server)
 	// GoldenSeeds is how many generated scenarios are kept as golden traces.
 	GoldenSeeds int
 	// Quiet is how long nothing must happen before an observation counts as complete. The default is 150 ms.
@@ -55,7 +57,8 @@ func (s *Suite) pace(attempt int) pace {
 	return first.times([attempts]time.Duration{1, 3, 6}[attempt])
 }
 
-// Run is the test of a suite. Its subtests are Manual, Record/FILE/SCENARIO, Replay/FILE/SCENARIO, Golden and Seeds.
+// Run is the test of a suite. Its subtests are Manual, Record/FILE/SCENARIO, Replay/FILE/SCENARIO, Migrate, Golden and
+// Seeds.
 func Run(t *testing.T, suite Suite) {
 	files, err := readTraceFiles()
 	if err != nil {
@@ -76,6 +79,9 @@ func Run(t *testing.T, suite Suite) {
 	}
 	e := explorer{suite: &suite, reference: reference, flotilla: &runner{suite: &suite, server: suite.startFlotilla(t)}}
 	t.Run("Replay", func(t *testing.T) { replay(t, e.flotilla, files) })
+	if *realFlag && suite.Migrate != nil {
+		t.Run("Migrate", func(t *testing.T) { suite.Migrate(t, reference.server, e.flotilla.server) })
+	}
 	if *realFlag && *updateFlag && suite.GoldenSeeds > 0 {
 		t.Run("Golden", func(t *testing.T) {
 			if err := (traceFile{path: seedsFile, scenarios: e.golden(t)}).write(); err != nil {
