@@ -7,6 +7,9 @@ import (
 	"math"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/peer"
+
 	"github.com/flotilla-log/flotilla/proto/record"
 
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
@@ -223,9 +226,10 @@ func (a *appender) try(ctx context.Context, req *pb.ProduceRequest, h *hunt) (r 
 	}
 	limited, cancel := context.WithTimeout(ctx, a.p.cfg.produceTimeout*4/3)
 	defer cancel()
-	resp, err := cn.log.Produce(limited, req)
+	var sentTo peer.Peer
+	resp, err := cn.log.Produce(limited, req, grpc.Peer(&sentTo))
 	if err != nil {
-		return r, true, toError(ctx, "Append", err)
+		return r, sentTo.Addr != nil, toError(ctx, "Append", err)
 	}
 	return AppendResult{BaseOffset: resp.BaseOffset, Duplicate: resp.Duplicate}, true, nil
 }

@@ -365,6 +365,29 @@ func testForgottenProducerAfterADeadLeader(t *testing.T) {
 	}
 }
 
+// TestAppendAfterADeadLeader: without idempotence too, a try that has reached no broker may be repeated.
+func TestAppendAfterADeadLeader(t *testing.T) { synctest.Test(t, testAppendAfterADeadLeader) }
+
+func testAppendAfterADeadLeader(t *testing.T) {
+	f, c := connect(t, 2, 1)
+	f.MoveLeader("t", 0, 1)
+	p := newProducer(t, c, client.WithIdempotence(false))
+	add := func(value string) {
+		t.Helper()
+		if _, err := p.Append(testContext(t), "t", 0, []*client.Record{{Value: []byte(value)}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	add("0")
+	f.Kill(1)
+	synctest.Wait()
+	f.MoveLeader("t", 0, 0)
+	add("1")
+	if got := f.Values("t", 0); !reflect.DeepEqual(got, numbers(2)) {
+		t.Errorf("stored %v", got)
+	}
+}
+
 // TestForgottenProducerWithAnUnsureBatch: a batch that a broker may have stored is given up, and the next one is taken.
 func TestForgottenProducerWithAnUnsureBatch(t *testing.T) {
 	synctest.Test(t, testForgottenProducerWithAnUnsureBatch)
