@@ -10,7 +10,8 @@ import (
 // listener with, and to read the sources of mirrors.
 var outside = map[string][]string{
 	"github.com/twmb/franz-go/pkg/kgo": {"cmd/flotilla/internal/benchcmd", "cmd/flotilla/internal/kafkacheck",
-		"scripts/verify/kubernetes", "scripts/bench/counts", "broker/internal/mirror/source"},
+		"scripts/verify/kubernetes",
+		"scripts/verify/streams", "scripts/bench/counts", "broker/internal/mirror/source"},
 }
 
 func TestOutsideModulesAreForFew(t *testing.T) {
