@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/http"
 	"testing"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
@@ -99,4 +100,20 @@ func TestRates(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// Each round acknowledges one more message, so the rate is above 0 however slowly the test runs.
+func pendingAcksHaveARate(c cluster) {
+	c.create("rated")
+	p, k := c.at("rated").produce("rated"), c.at("rated").share("rated")
+	tc := c.connect()
+	open := tc.begin(time.Minute)
+	var rounds int64
+	c.brokers.Eventually("the rate of acknowledgements", func() error {
+		p.write(message(rounds, "a")).receipts(rounds)
+		rounds++
+		equal(c, k.ackIn(open, false, k.get("a")), accepted)
+		return checkRates(expect[wire.ConsumerStatsResponse](k.send(&wire.ConsumerStats{})).AckRate, float64(rounds))
+	})
+	equal(c, tc.end(open, wire.Commit), accepted)
 }

@@ -127,7 +127,7 @@ func TestTransactions(t *testing.T) {
 	for name, test := range map[string]func(cluster){
 		"coordinators": coordinators, "sends": transactionalSends, "interleaved": interleavedSends,
 		"individual": individualAcks, "batch indexes": batchIndexAcks, "cumulative": cumulativeAcks,
-		"timeout": transactionTimeout, "seek": seekDropsPending,
+		"timeout": transactionTimeout, "seek": seekDropsPending, "rates": pendingAcksHaveARate,
 	} {
 		wg.Go(func() { t.Run(name, func(t *testing.T) { test(cluster{t, c.brokers}) }) })
 	}

@@ -115,6 +115,18 @@ func (c *consumer) countAcknowledgedSince(before int64) {
 	c.count(rate.Acknowledged, c.sub.newlyAcked-before)
 }
 
+// countPending counts the messages that an acknowledgement adds to a transaction. Call it before they become pending.
+func (c *consumer) countPending(t cursor.Transaction, claimed cursor.Set) {
+	var added int64
+	earlier := c.sub.pending.open[t].Acked
+	for _, r := range claimed {
+		for gap := range c.sub.acked.Gaps(r) {
+			added += earlier.CountMissing(gap)
+		}
+	}
+	c.count(rate.Acknowledged, added)
+}
+
 // isExpiry tells pulsar.Expire from a skip and from the clearing of a backlog, which arrive as the same action.
 func isExpiry(req *pulsar.AlterRequest) bool { return req.Count == 0 && req.To.Entry != pulsar.Latest }
 

@@ -249,6 +249,7 @@ func (c *consumer) prepare(granted *ticket, t cursor.Transaction, acks []entryAc
 	if err := s.admitPending(p); err != nil {
 		return err
 	}
+	c.countPending(t, p.Acked)
 	s.prepare(t, p)
 	c.counters.LastAckedMs, s.counters.LastAckedMs = p.SinceMs, p.SinceMs
 	return nil
