@@ -109,7 +109,7 @@ func TestMessagingACLs(t *testing.T) {
 	} {
 		needs := strings.Fields(c.needs)
 		for i := range needs {
-			s.allowOnly(slices.Concat(needs[:i], needs[i+1:])...)
+			s.allowOnly(slices.Concat(needs[:i], needs[i+1:], []string{"read:unrelated"})...) // a connection needs an ACL
 			s.wantDenied(c.needs+" without "+needs[i], c.task)
 		}
 		s.allowOnly(needs...)
