@@ -77,7 +77,11 @@ func authorizePublish(g ops.Guard) error {
 	m := p.Message
 	p.writer = g.Permissions
 	if p.Queue != "" {
-		return requireAccess(g.Permissions, objectAccess(api.OpWrite, Name{p.VHost, p.Queue}, false))
+		need := objectAccess(api.OpWrite, Name{p.VHost, p.Queue}, false)
+		if p.Imported { // whoever has the ACL can also write any user-id through Kafka
+			need.Use = destination.ACLsOnly
+		}
+		return requireAccess(g.Permissions, need)
 	}
 	err := checkSending(g.Permissions, p.VHost, m)
 	if err != nil || m.Exchange == "" || !g.Rules().DeniesTopics(g.Who) {

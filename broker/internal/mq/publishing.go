@@ -26,6 +26,8 @@ type Publish struct {
 	// Queue, unless it is empty, is the only queue that gets the message, whatever its exchange and routing keys are.
 	// It cannot be combined with Transaction.
 	Queue string
+	// Imported says that nobody has checked the user-id of a message for Queue. No RabbitMQ permission covers that.
+	Imported bool
 	// Mandatory says that the publisher wants to know whether anybody gets the message. A Bridge without a subscriber
 	// then counts as no queue, and does not store the message.
 	Mandatory bool

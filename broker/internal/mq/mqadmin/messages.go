@@ -116,7 +116,7 @@ func (p *importPublisher) publish(ctx context.Context, b api.Broker, to mq.Name,
 		return err
 	}
 	queues, err := ops.Invoke(ctx, b, mq.OpPublish, mq.Publishing.Publish,
-		mq.Publish{VHost: to.VHost, Queue: to.Name, Message: m, Publisher: p, Sequence: uint64(index)})
+		mq.Publish{VHost: to.VHost, Queue: to.Name, Imported: true, Message: m, Publisher: p, Sequence: uint64(index)})
 	if err != nil {
 		return err
 	}
