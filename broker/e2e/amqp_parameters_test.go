@@ -37,13 +37,18 @@ func testParameterDefinitions(m management) {
 	m.want("GET overview", "", 200, `"cluster_name":"new"`)
 	m.want("PUT global-parameters/internal_cluster_id", `{"value":"x"}`, 400)
 	m.want("PUT global-parameters/mqtt_default_vhosts", `{"value":{}}`, 400)
-	m.want("PUT vhosts/ruled", `{"tracing":true}`, 400)
+	m.want("PUT vhosts/ruled", `{"tracing":true}`, 204)
+	m.want("GET vhosts/ruled", "", 200, `"tracing":false`)
 
 	m.want("PUT users/limited", `{"password":"x","tags":""}`, 201)
 	m.want("PUT user-limits/limited/max-channels", `{"value":4}`, 204)
 	for _, path := range []string{"users/limited", "definitions"} {
 		m.want("GET "+path, "", 200, `"limits":{"max-channels":4}`)
 	}
+	m.want("PUT users/limited", m.want("GET users/limited", "", 200), 204)
+	m.want("PUT users/limited", `{"password":"x","tags":"","limits":{"max-connections":2}}`, 204)
+	m.want("PUT users/limited", `{"password":"x","tags":"monitoring","limits":{"max-queues":2}}`, 400)
+	m.want("GET users/limited", "", 200, `"limits":{"max-channels":4,"max-connections":2}`, "!monitoring")
 	m.want("DELETE users/limited", "", 204)
 	m.want("GET user-limits", "", 200, "!limited")
 

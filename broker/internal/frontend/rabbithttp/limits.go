@@ -75,6 +75,24 @@ func putLimit(q *request) (any, error) {
 
 func deleteLimit(q *request) (any, error) { return noContent, q.DeleteParameter(q.ctx, q.limit()) }
 
+func (q *request) checkLimits(limits []mq.Parameter) error {
+	for _, p := range limits {
+		if err := q.Check(q.ctx, p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (q *request) setLimits(limits []mq.Parameter) error {
+	for _, p := range limits {
+		if err := q.Create(q.ctx, p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // replaceVHostLimits sets some limits of the virtual host in the path, and deletes its others.
 func (q *request) replaceVHostLimits(limits mqadmin.Limits) error {
 	d, err := q.Topology(q.ctx, q.vhost)
@@ -82,15 +100,11 @@ func (q *request) replaceVHostLimits(limits mqadmin.Limits) error {
 		return err
 	}
 	wanted := limits.Model(q.vhost, "")
-	for _, p := range wanted {
-		if err := q.Check(q.ctx, p); err != nil {
-			return err
-		}
+	if err := q.checkLimits(wanted); err != nil {
+		return err
 	}
-	for _, p := range wanted {
-		if err := q.Create(q.ctx, p); err != nil {
-			return err
-		}
+	if err := q.setLimits(wanted); err != nil {
+		return err
 	}
 	for _, p := range d.Parameters {
 		if p.Component != mq.VHostLimit || limits[p.Name.Name] != nil {

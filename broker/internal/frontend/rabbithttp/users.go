@@ -125,8 +125,10 @@ func putUser(q *request) (any, error) {
 		return nil, badRequest("a user needs tags, which may be empty")
 	case body.Password != "" && body.Hash != "":
 		return nil, badRequest("give either a password or a password_hash")
-	case len(body.Limits) > 0:
-		return nil, badRequest("the limits of a user cannot be set with this request")
+	}
+	limits := body.Limits.Model(mq.DefaultVHost, q.PathValue("user"))
+	if err := q.checkLimits(limits); err != nil {
+		return nil, err
 	}
 	password, err := body.NewPassword()
 	if err != nil {
@@ -139,6 +141,9 @@ func putUser(q *request) (any, error) {
 		change.Edit.Grant = append(change.Edit.Grant, p)
 	}
 	created, err := q.ChangeUser(q.ctx, change)
+	if err == nil {
+		err = q.setLimits(limits)
+	}
 	return stored(created, err)
 }
 

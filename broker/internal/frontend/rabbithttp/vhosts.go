@@ -35,15 +35,9 @@ func getVHost(q *request) (any, error) {
 }
 
 func putVHost(q *request) (any, error) {
-	var v struct {
-		mqadmin.VHost
-		Tracing mqadmin.Bool
-	}
+	var v mqadmin.VHost
 	if err := q.decode(&v, 0); err != nil {
 		return nil, err
-	}
-	if v.Tracing {
-		return nil, badRequest("tracing is not supported")
 	}
 	v.Name = q.vhost
 	answer, err := q.put(getVHost, v.Model())
