@@ -330,3 +330,19 @@ func TestMinSessionTimeout(t *testing.T) {
 		})
 	}
 }
+
+// The offsets that readers of __consumer_offsets commit cannot be compared with the end of the coordinators' log.
+func TestLagInOffsetsTopicIsUnknown(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1})
+	coordinator(c, "monitor")
+	b := c.Broker(1)
+	commit := api.OffsetCommit{TopicPartition: api.TopicPartition{Topic: "__consumer_offsets"}, Offset: 1 << 50}
+	c.Eventually("the offset is committed", func() error {
+		return b.CommitOffsets(t.Context(), api.MemberRef{Group: "monitor", Generation: -1}, []api.OffsetCommit{commit})
+	})
+	d, err := b.DescribeGroup(t.Context(), "monitor")
+	if err != nil || len(d.Offsets) != 1 || d.Offsets[0].Lag != -1 || d.Offsets[0].HighWatermark != -1 {
+		t.Errorf("the offsets are %+v: %v", d.Offsets, err)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
@@ -68,7 +69,8 @@ func (g *Groups) fillLag(ctx context.Context, offsets []api.GroupOffset) {
 	for i := range offsets {
 		o := &offsets[i]
 		o.LogStart, o.HighWatermark, o.Lag, o.LagTime = -1, -1, -1, api.LagTimeUnknown
-		if s := bounds[o.TopicPartition]; s.Leads {
+		// Offsets in the coordinators' topic count the records of a view, and the bounds count commands.
+		if s := bounds[o.TopicPartition]; s.Leads && o.Topic != coordinators.Topic {
 			o.LogStart, o.HighWatermark = s.LogStart, s.HighWatermark
 			o.Lag = record.Distance(max(o.Offset, s.LogStart), s.HighWatermark)
 		}
