@@ -342,7 +342,7 @@ func fillRequest(v reflect.Value, name string) {
 		for i := range v.NumField() {
 			// With these the request is about something else, or contradicts itself.
 			without := []string{"Version", "UnknownTags", "Cursor", "Deletions", "ReplicaAssignment", "ProducerEpoch",
-				"AcknowledgementBatches"}
+				"AcknowledgementBatches", "SourceTopicRegex"}
 			f := v.Type().Field(i)
 			optional := strings.HasPrefix(f.Name, "Transaction") && f.Type.Kind() == reflect.Pointer
 			if f.IsExported() && !optional && !slices.Contains(without, f.Name) {

@@ -189,7 +189,8 @@ func (t *term) streamsReply(
 		if joins || req.EndpointEpoch != r.EndpointEpoch {
 			r.Hosts = g.hosts()
 		}
-		if g.app.plan != nil {
+		// The topics are created with the member's permissions, so they must be those of its own topology.
+		if g.app.plan != nil && m.profile.TopologyEpoch == g.app.topology.Epoch {
 			r.Missing = g.app.plan.Missing
 		}
 		if g.app.standbys != settings.Standbys {

@@ -204,6 +204,24 @@ func TestStreamsCommitsAreFencedByTask(t *testing.T) {
 	})
 }
 
+// A client that may not create topics must not have another member create them.
+func TestStaleMemberCreatesNoTopics(t *testing.T) {
+	withStreams(t, 2, 0, func(s *streamsTest) {
+		a, b := &thread{id: "a", process: "A"}, &thread{id: "b", process: "B"}
+		req := a.request()
+		req.Topology.Epoch = 1
+		req.Topology.Subtopologies[0].Changelogs[0].Name = "absent"
+		s.follow(a, req)
+		if len(a.last.Missing) != 1 {
+			s.Errorf("the member with the group's topology: %+v", a.last)
+		}
+		s.beat(b, "{[] []}")
+		if len(b.last.Missing) > 0 || len(b.last.Statuses) == 0 || b.last.Statuses[0].Code != streamsgroup.StaleTopology {
+			s.Errorf("the member with an older topology: %+v", b.last)
+		}
+	})
+}
+
 func TestStreamsGroupSurvivesFailover(t *testing.T) {
 	withStreams(t, 2, 3*time.Second, func(s *streamsTest) {
 		a := &thread{id: "a", process: "A"}
