@@ -96,6 +96,7 @@ var kinds = []kind{
 	{"scheduled-topic", feature.JMSScheduler, writeScheduledTopic, checkScheduledTopic},
 	{"share-settings", feature.ShareSettings, writeShareSettings, checkShareSettings},
 	{"lax-schema", feature.LaxSchemas, writeLaxSchema, checkLaxSchema},
+	{"schema-context", feature.SchemaContexts, writeSchemaContext, checkSchemaContext},
 	{"backup-gap", feature.BackupGaps, writeBackupGap, checkBackupGap},
 	{"mirrored", feature.MirroredState, writeMirrored, checkMirrored},
 	{"runs", feature.QueueRuns, writeRuns, checkRuns},
