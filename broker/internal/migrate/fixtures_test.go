@@ -100,6 +100,7 @@ var kinds = []kind{
 	{"backup-gap", feature.BackupGaps, writeBackupGap, checkBackupGap},
 	{"mirrored", feature.MirroredState, writeMirrored, checkMirrored},
 	{"runs", feature.QueueRuns, writeRuns, checkRuns},
+	{"pulsar-policies", feature.PulsarPolicies, writePulsarPolicies, checkPulsarPolicies},
 	{"backup", feature.Backup, writeBackup, checkBackup}, // last, so that it holds all other kinds
 }
 
