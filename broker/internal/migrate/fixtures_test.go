@@ -90,6 +90,7 @@ var kinds = []kind{
 	{"skipped", feature.SelectorBacklogs, writeSkipped, checkSkipped},
 	{"mqtt-order", feature.MQTTOrder, writeMQTTOrder, checkMQTTOrder},
 	{"pulsar-pages", feature.PulsarDelays, writePulsarPages, checkPulsarPages},
+	{"pulsar-transactions", feature.PulsarTransactions, writePulsarTransactions, checkPulsarTransactions},
 	{"amqp-stream", feature.TopicQueues, writeAMQPStream, checkAMQPStream},
 	{"source-queue", feature.TopicQueues, writeSourceQueue, checkSourceQueue},
 	{"named-session", feature.MQTTCrossings, writeNamedSession, checkNamedSession},
