@@ -102,6 +102,7 @@ var kinds = []kind{
 	{"mirrored", feature.MirroredState, writeMirrored, checkMirrored},
 	{"runs", feature.QueueRuns, writeRuns, checkRuns},
 	{"pulsar-policies", feature.PulsarPolicies, writePulsarPolicies, checkPulsarPolicies},
+	{"accounts", feature.HostPermissions, writeAccounts, checkAccounts},
 	{"backup", feature.Backup, writeBackup, checkBackup}, // last, so that it holds all other kinds
 }
 
