@@ -103,6 +103,7 @@ var kinds = []kind{
 	{"runs", feature.QueueRuns, writeRuns, checkRuns},
 	{"pulsar-policies", feature.PulsarPolicies, writePulsarPolicies, checkPulsarPolicies},
 	{"accounts", feature.HostPermissions, writeAccounts, checkAccounts},
+	{"host-parameters", feature.HostParameters, writeHostParameters, checkHostParameters},
 	{"backup", feature.Backup, writeBackup, checkBackup}, // last, so that it holds all other kinds
 }
 
