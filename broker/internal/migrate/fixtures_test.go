@@ -100,6 +100,7 @@ var kinds = []kind{
 	{"schema-context", feature.SchemaContexts, writeSchemaContext, checkSchemaContext},
 	{"backup-gap", feature.BackupGaps, writeBackupGap, checkBackupGap},
 	{"mirrored", feature.MirroredState, writeMirrored, checkMirrored},
+	{"offsets-topic", feature.OffsetsTopic, writeOffsetsTopic, checkOffsetsTopic},
 	{"runs", feature.QueueRuns, writeRuns, checkRuns},
 	{"pulsar-policies", feature.PulsarPolicies, writePulsarPolicies, checkPulsarPolicies},
 	{"accounts", feature.HostPermissions, writeAccounts, checkAccounts},
