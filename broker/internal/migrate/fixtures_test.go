@@ -96,6 +96,7 @@ var kinds = []kind{
 	{"named-session", feature.MQTTCrossings, writeNamedSession, checkNamedSession},
 	{"scheduled-topic", feature.JMSScheduler, writeScheduledTopic, checkScheduledTopic},
 	{"share-settings", feature.ShareSettings, writeShareSettings, checkShareSettings},
+	{"streams-group", feature.StreamsGroups, writeStreamsGroup, checkStreamsGroup},
 	{"lax-schema", feature.LaxSchemas, writeLaxSchema, checkLaxSchema},
 	{"schema-context", feature.SchemaContexts, writeSchemaContext, checkSchemaContext},
 	{"backup-gap", feature.BackupGaps, writeBackupGap, checkBackupGap},
