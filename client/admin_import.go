@@ -17,7 +17,7 @@ type ImportedMessage struct {
 }
 
 // ImportMessages stores up to 1,000 messages in a durable AMQP queue, in order, without routing them. It reports for
-// each whether a quorum has it on disk, and returns an error only if that is known of none. So send the others again.
+// each whether a quorum has it on disk, and returns a refusal only if none is stored. So send the others again.
 // After ErrOutcomeUnknown, any of them may be stored. Without messages, the call only checks the queue.
 func (a *Admin) ImportMessages(ctx context.Context, vhost, queue string, messages []ImportedMessage) ([]bool, error) {
 	req := &pb.ImportMessagesRequest{Vhost: vhost, Queue: queue}

@@ -159,14 +159,17 @@ func importKeepsProperties(b importBroker) {
 }
 
 func importStopsAtAFullQueue(b importBroker) {
-	b.fill("full", 20, true, nil) // auto-delete: it must outlast the import
-	b.fill("full.to", 0, false, amqp.Table{"x-max-length": int32(5), "x-overflow": "reject-publish"})
-	got := runCLI(b.T, "", "queue", "import", "--brokers", b.grpc, b.url, "full", "--to", "full.to")
-	if got.code == 0 || !strings.Contains(got.stdout, "moved 5 messages") || !strings.Contains(got.stderr, "message 6") {
-		b.Errorf("%+v", got)
+	for _, overflow := range []string{"reject-publish", "drop-head"} {
+		from, to := overflow, overflow+".to"
+		b.fill(from, 20, true, nil) // auto-delete: it must outlast the import
+		b.fill(to, 0, false, amqp.Table{"x-max-length": int32(5), "x-overflow": overflow})
+		got := runCLI(b.T, "", "queue", "import", "--brokers", b.grpc, b.url, from, "--to", to)
+		if got.code == 0 || !strings.Contains(got.stdout, "moved 5 messages") || !strings.Contains(got.stderr, "message 6") {
+			b.Errorf("%s: %+v", overflow, got)
+		}
+		b.expect(to, [2]int{0, 5})
+		b.expect(from, [2]int{5, 20})
 	}
-	b.expect("full.to", [2]int{0, 5})
-	b.expect("full", [2]int{5, 20})
 }
 
 func importFromSingleActiveConsumer(b importBroker) {

@@ -46,22 +46,32 @@ func (in ImportedMessage) decode() (*mq.Message, error) {
 }
 
 // ImportMessages stores messages in one durable queue, in order, without routing them. It stops at the first one that
-// it finds refused, and reports for each whether it is stored. It returns an error only if none is known to be, so a
-// caller that sends the others again learns the reason. Without messages, it only checks the queue.
+// it finds refused, and reports for each whether it is stored. It returns a refusal only if none is stored, so a caller
+// that sends the others again learns the reason. Without messages, it only checks the queue.
 func (a Admin) ImportMessages(ctx context.Context, queue mq.Name, messages []ImportedMessage) ([]bool, error) {
 	if len(messages) > importedMax {
 		return nil, mq.Refuse(mq.PreconditionFailed, "one call may import %d messages", importedMax)
 	}
-	if err := a.checkImportTarget(ctx, queue); err != nil {
+	target, err := a.findImportTarget(ctx, queue)
+	if err != nil {
 		return nil, err
 	}
 	p := &importPublisher{outcomes: make(chan importOutcome, len(messages)), stored: make([]bool, len(messages))}
 	var refused error
 	for i := 0; i < len(messages) && refused == nil && p.failure == nil; i++ {
-		refused = p.publish(ctx, a.Broker, queue, i, messages[i])
+		refused = target.admit(len(messages[i].Body))
+		if refused == nil {
+			refused = p.publish(ctx, a.Broker, queue, i, messages[i])
+		}
+		if refused == nil && target.rejects() { // no message may overtake one that the queue rejects
+			refused = p.await(ctx)
+		}
 	}
 	if err := p.await(ctx); err != nil {
 		return nil, err
+	}
+	if p.unknown != nil {
+		return nil, api.Errorf(api.CodeRequestTimedOut, "some messages may be stored: %v", p.unknown)
 	}
 	if slices.Contains(p.stored, true) {
 		return p.stored, nil
@@ -69,20 +79,44 @@ func (a Admin) ImportMessages(ctx context.Context, queue mq.Name, messages []Imp
 	return p.stored, cmp.Or(p.failure, refused)
 }
 
-func (a Admin) checkImportTarget(ctx context.Context, queue mq.Name) error {
+// importTarget is a queue, with the counts that it will have once the admitted messages are stored.
+type importTarget struct{ mq.QueueStatus }
+
+func (a Admin) findImportTarget(ctx context.Context, queue mq.Name) (*importTarget, error) {
 	if queue.VHost == "" || queue.Name == "" {
-		return mq.Refuse(mq.PreconditionFailed, "name a virtual host and a queue")
+		return nil, mq.Refuse(mq.PreconditionFailed, "name a virtual host and a queue")
 	}
 	found, err := a.Queues(ctx, mq.Scope{VHost: queue.VHost, Queue: queue.Name})
 	switch {
 	case err != nil && mq.RefusalOf(err) != mq.NotFound:
-		return err
+		return nil, err
 	case len(found) == 0:
-		return errNoImportTarget(queue)
+		return nil, errNoImportTarget(queue)
 	case found[0].Topic == "":
-		return mq.Refuse(mq.PreconditionFailed, "the queue %.255q is not durable, so it cannot store messages", queue.Name)
+		return nil, mq.Refuse(mq.PreconditionFailed, "the queue %.255q is not durable", queue.Name)
 	case found[0].Subscription != "":
-		return mq.Refuse(mq.PreconditionFailed, "the queue %.255q is a subscription, and takes no messages", queue.Name)
+		return nil, mq.Refuse(mq.PreconditionFailed, "the queue %.255q is a subscription", queue.Name)
+	case found[0].Down:
+		return nil, api.Errorf(api.CodeLeaderNotAvailable, "the queue %.255q is not available", queue.Name)
+	}
+	return &importTarget{found[0]}, nil
+}
+
+func (t *importTarget) limited() bool {
+	return !t.Stream && (t.Settings.MaxLength >= 0 || t.Settings.MaxBytes >= 0)
+}
+
+// rejects reports whether the queue rejects messages at a length limit.
+func (t *importTarget) rejects() bool { return t.limited() && t.Settings.Overflow != mq.DropHead }
+
+// admit refuses a message for which the queue would discard an older one.
+func (t *importTarget) admit(bodyBytes int) error {
+	t.Ready++
+	t.Statistics.ReadyBytes += int64(bodyBytes)
+	s := &t.Settings
+	beyond := s.MaxLength >= 0 && t.Ready > s.MaxLength || s.MaxBytes >= 0 && t.Statistics.ReadyBytes > s.MaxBytes
+	if beyond && t.limited() && !t.rejects() {
+		return mq.Refuse(mq.Full, "the queue %.255q is at its length limit, and would discard a message", t.Name.Name)
 	}
 	return nil
 }
@@ -103,6 +137,7 @@ type importPublisher struct {
 	pending  int
 	stored   []bool
 	failure  error // of the first outcome that has one
+	unknown  error // of the first message that may be stored in spite of it
 }
 
 func (p *importPublisher) Stored(index uint64, err error) { p.outcomes <- importOutcome{index, err} }
@@ -134,6 +169,9 @@ func (p *importPublisher) note(o importOutcome) {
 	p.pending--
 	p.stored[o.index] = o.err == nil
 	p.failure = cmp.Or(p.failure, o.err)
+	if o.err != nil && mq.RefusalOf(o.err) == 0 && api.CodeOf(o.err).Retriable() {
+		p.unknown = cmp.Or(p.unknown, o.err)
+	}
 }
 
 func (p *importPublisher) await(ctx context.Context) error {
