@@ -22,6 +22,7 @@ type source struct {
 type inbox struct {
 	turn           chan struct{} // a lock, which is held while the directory catches up and while selectors run
 	stream, serial uint64
+	done           int // how many messages of that request have an outcome
 	failures       []failure
 }
 
@@ -78,8 +79,9 @@ func (s *Service) onEnqueue(ctx context.Context, req enqueueRequest) ([]failure,
 	return failures, nil
 }
 
-// enqueueOnce enqueues the messages at some indexes of a request, unless the inbox has seen that or a later request.
-// The caller must not change the result.
+// enqueueOnce enqueues the messages at some indexes of a request, unless the inbox has seen a later request. It stops
+// waiting for the directory when ctx ends, and a retry continues with the first message that has no outcome. The caller
+// must not change the result.
 func (s *Service) enqueueOnce(ctx context.Context, in *inbox, req enqueueRequest, indexes []int) ([]failure, error) {
 	select {
 	case in.turn <- struct{}{}:
@@ -87,31 +89,57 @@ func (s *Service) enqueueOnce(ctx context.Context, in *inbox, req enqueueRequest
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	if req.stream == in.stream && req.serial <= in.serial {
+	if req.stream != in.stream || req.serial > in.serial {
+		in.stream, in.serial, in.done, in.failures = req.stream, req.serial, 0, nil
+	}
+	if req.serial < in.serial {
 		return in.failures, nil
 	}
-	var failures []failure
-	for _, i := range indexes {
+	// A lookup does not inherit the deadline. It could fail just before ctx ends, and that would become the outcome.
+	lookup, cancel := context.WithCancel(s.ctx)
+	defer cancel()
+	stop := context.AfterFunc(ctx, cancel)
+	defer stop()
+	for ; in.done < len(indexes); in.done++ {
+		i := indexes[in.done]
 		r := req.messages[i]
-		m, _, err := mq.ParseMessage(slices.Clone(r.message)) // a queued body must not keep the whole request in memory
-		if err == nil {
-			err = s.enqueue(r.queue, r.id, mq.Arrival{Message: m, Delay: r.delay})
+		q, err := s.cfg.Directory.Queue(lookup, r.queue)
+		if err != nil && ctx.Err() != nil {
+			return nil, ctx.Err()
 		}
-		if err != nil {
-			failures = append(failures, failure{i, int(mq.RefusalOf(err)), err.Error()})
+		if err == nil {
+			err = s.enqueueRelayed(q, r)
+		}
+		if err = unlessDeleted(err); err != nil {
+			in.failures = append(in.failures, failure{i, int(mq.RefusalOf(err)), err.Error()})
 		}
 	}
-	in.stream, in.serial, in.failures = req.stream, req.serial, failures
-	return failures, nil
+	return in.failures, nil
 }
 
-// enqueue adds a message to a volatile queue of this broker, unless another queue has taken its name.
+func (s *Service) enqueueRelayed(q *mq.Queue, r relayed) error {
+	m, _, err := mq.ParseMessage(slices.Clone(r.message)) // a queued body must not keep the whole request in memory
+	if err != nil {
+		return err
+	}
+	return s.enqueueIn(q, r.id, mq.Arrival{Message: m, Delay: r.delay})
+}
+
+// enqueue adds a message to a volatile queue of this broker.
 func (s *Service) enqueue(name mq.Name, id mq.QueueID, a mq.Arrival) error {
 	q, err := s.cfg.Directory.Queue(s.ctx, name)
-	if err == nil && (id == q.ID || id == mq.QueueID{}) {
-		err = s.cfg.Homes.Enqueue(q, []mq.Arrival{a})[0]
+	if err == nil {
+		err = s.enqueueIn(q, id, a)
 	}
 	return unlessDeleted(err)
+}
+
+// enqueueIn adds a message to q, unless q has taken the name of the queue that the message is for.
+func (s *Service) enqueueIn(q *mq.Queue, id mq.QueueID, a mq.Arrival) error {
+	if id != q.ID && id != (mq.QueueID{}) {
+		return nil
+	}
+	return s.cfg.Homes.Enqueue(q, []mq.Arrival{a})[0]
 }
 
 // unlessDeleted treats a message for a deleted queue as if it had arrived just before the deletion.

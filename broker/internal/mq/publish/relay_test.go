@@ -136,6 +136,51 @@ func TestSlowTenantDelaysOnlyItsOwnMessages(t *testing.T) {
 	}
 }
 
+// lateDirectory finds the queue "late" only after resume.
+type lateDirectory struct {
+	mq.Directory
+	resume chan struct{}
+}
+
+func (d lateDirectory) Queue(ctx context.Context, name mq.Name) (*mq.Queue, error) {
+	if name.Name == "late" {
+		select {
+		case <-d.resume:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return queueNamed(name), nil
+}
+
+// The transport waits for its handlers when it closes, so a handler must end with its call.
+func TestInterruptedRequestEndsAndItsRetryContinues(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, h := lateDirectory{resume: make(chan struct{})}, &slowHome{bodies: make(chan string, 8)}
+		s := New(Config{Route: new(route.Router), Directory: d, Homes: h})
+		defer s.Close()
+		req := enqueueRequest{from: 1, stream: 7, serial: 1}
+		for _, body := range []string{"a", "!", "b", "c"} {
+			req.messages = append(req.messages, messageOf(tenancy.Default, body))
+		}
+		req.messages[2].queue.Name = "late"
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if failures, err := s.onEnqueue(ctx, req); err != context.DeadlineExceeded {
+			t.Fatalf("interrupted request: %v, %v", failures, err)
+		}
+		h.want(t, "a")
+		close(d.resume)
+		for range 2 {
+			failures, err := s.onEnqueue(t.Context(), req)
+			if err != nil || len(failures) != 1 || failures[0].index != 1 {
+				t.Errorf("retry: %v, %v", failures, err)
+			}
+		}
+		h.want(t, "b", "c")
+	})
+}
+
 // A broker of feature level 9 sends the messages of all tenants in one request.
 func TestMixedRequestsArriveOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
