@@ -204,9 +204,20 @@ func willBeRepeated(err error) bool {
 	return api.CodeOf(err).Retriable() || err == mqtt.ErrUnavailable || err == mqtt.ErrTakenOver
 }
 
+// hasFailed reports whether something other than a takeover has stopped the connection.
+func (x *session) hasFailed() bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.stopped != nil && x.stopped != mqtt.ErrTakenOver
+}
+
 func (x *session) finish(p *publication, err error) {
 	if x.isSwitchedOver(p.message, err) {
 		err = errSwitchedOver
+	}
+	// A stalled or full outbox refuses one message and fences the connection, without any takeover.
+	if err == mqtt.ErrTakenOver && x.hasFailed() {
+		err = errEarlierFailed
 	}
 	if e, ok := err.(*api.Error); ok && x.tenant != tenancy.Default {
 		err = api.Errorf(e.Code, "%s", strings.ReplaceAll(e.Message, x.tenant.Prefix(), ""))
