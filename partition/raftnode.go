@@ -134,7 +134,8 @@ func (g *logGuard) store(logs []*raft.Log) error {
 	if alone {
 		return g.Log.StoreLogs(logs)
 	}
-	if g.Node().State() == raft.Follower {
+	// A candidate stores entries only as the follower of the one that has won its term.
+	if state := g.Node().State(); state == raft.Follower || state == raft.Candidate {
 		if err := g.follower.admit(logs); err != nil {
 			return err
 		}

@@ -116,13 +116,16 @@ func (c *CatchUp) look(p *metadata.Partition, target Status) (why delay, leader 
 
 // delayOf compares a voter with what its leader had recently. It goes by the commit index, because the end of a
 // restarted replica's log may hold entries that the leader will overwrite.
+//
+// A candidate that knows a leader has lost the election and follows the winner. hashicorp/raft changes its state only
+// after the election timeout, which takes minutes.
 func delayOf(s partition.Status, target Status) delay {
 	switch {
 	case s.Err != nil:
 		return notOpen
 	case s.Ready:
 		return noDelay
-	case s.Leader == "" || s.State != raft.Follower:
+	case s.Leader == "" || s.State != raft.Follower && s.State != raft.Candidate:
 		return leaderless
 	case !target.Leads || s.CommitIndex < target.LastIndex || s.HighWatermark < target.HighWatermark:
 		return behind

@@ -184,3 +184,45 @@ func TestRaftRefusesAnInterruptedBootstrap(t *testing.T) {
 		t.Errorf("completed again: %v, %v", stored, err)
 	}
 }
+
+func TestRaftRemainsACandidateAfterLosing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		store, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
+		_, trans := raft.NewInmemTransport("1")
+		voters := []raft.Server{{ID: "1", Address: "1"}, {ID: "2", Address: "2"}, {ID: "3", Address: "3"}}
+		must(raft.BootstrapCluster(config(), store, store, snapshots, trans, raft.Configuration{Servers: voters}))
+		r, err := raft.NewRaft(config(), &raft.MockFSM{}, store, store, snapshots, trans)
+		must(err)
+		defer func() { must(r.Shutdown().Error()) }()
+		_, winner := raft.NewInmemTransport("2")
+		winner.Connect("1", trans)
+		header := raft.RPCHeader{ProtocolVersion: 3, ID: []byte("2"), Addr: []byte("2")}
+
+		must(winner.TimeoutNow("1", "1", &raft.TimeoutNowRequest{RPCHeader: header}, &raft.TimeoutNowResponse{}))
+		synctest.Wait()
+		if leader, _ := r.LeaderWithID(); leader != "" || r.State() != raft.Candidate {
+			t.Fatalf("before anybody has won, raft is a %s with the leader %q", r.State(), leader)
+		}
+
+		term := r.CurrentTerm()
+		req := &raft.AppendEntriesRequest{RPCHeader: header, Term: term, PrevLogEntry: 1, PrevLogTerm: 1,
+			Entries: []*raft.Log{{Index: 2, Term: term, Type: raft.LogNoop}}, LeaderCommitIndex: 2}
+		var resp raft.AppendEntriesResponse
+		must(winner.AppendEntries("1", "1", req, &resp))
+		if !resp.Success || r.CommitIndex() != 2 {
+			t.Fatalf("the winner's entry is not committed: %+v, commit index %d", resp, r.CommitIndex())
+		}
+		if got := r.State(); got != raft.Candidate {
+			t.Errorf("raft becomes a %s by itself: see README.md", got)
+		}
+		if leader, _ := r.LeaderWithID(); leader != "2" {
+			t.Errorf("after another has won, the leader is %q", leader)
+		}
+	})
+}
