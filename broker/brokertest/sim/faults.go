@@ -443,12 +443,15 @@ func wipe(r *run, s Step, n *Node, rng *rand.Rand) {
 	r.startAll(n)
 }
 
-func clock(_ *run, s Step, n *Node, rng *rand.Rand) {
+func clock(r *run, s Step, n *Node, rng *rand.Rand) {
 	jump := time.Duration(s.Amount) * time.Second
 	if jump > 0 && rng.IntN(2) == 0 {
 		jump = -jump
 	}
-	n.skew.Add(int64(jump))
+	skew := n.skew.Add(int64(jump))
+	if skew < 0 {
+		r.clockWasBehind.Store(true)
+	}
 }
 
 func (r *run) admin(what string, f func(context.Context, *client.Admin) error) {

@@ -185,17 +185,24 @@ func (r *run) endPublishing() error {
 	p.draining.Store(true)
 	p.senders.Wait()
 	return r.throughAny(func(ctx context.Context, b *broker.Broker) (err error) {
-		if err := p.atRest(); err != nil {
+		waiting, err := r.unexpired(ctx, b, waitQueue)
+		if err != nil {
 			return err
 		}
-		for name, want := range map[string]int{newestQueue: lengthLimit, workQueue: 0, waitQueue: 0, loopQueue: 0} {
+		if err := p.atRest(waiting); err != nil {
+			return err
+		}
+		if _, err := r.unexpired(ctx, b, loopQueue); err != nil {
+			return err
+		}
+		for name, want := range map[string]int{newestQueue: lengthLimit, workQueue: 0} {
 			if left, err := r.work.client.Queue(name).Browse(ctx, lengthLimit+1); err != nil || len(left) != want {
 				return errors.Join(err, fmt.Errorf("%s has %d messages, want %d", name, len(left), want))
 			}
 		}
 		logs := map[string][]uint64{}
 		for name := range publishedQueues {
-			if logs[name], err = publishedLog(ctx, b, name); err != nil {
+			if logs[name], err = publishedLog(ctx, b, name, 0); err != nil {
 				return err
 			}
 		}
@@ -206,9 +213,25 @@ func (r *run) endPublishing() error {
 	})
 }
 
-// publishedLog returns the IDs of all messages that a queue has ever stored.
-func publishedLog(ctx context.Context, b *broker.Broker, queue string) (ids []uint64, err error) {
-	for req := (api.FetchAnywhereRequest{TopicPartition: api.TopicPartition{Topic: queue}, MaxBytes: 1 << 20}); ; {
+// unexpired requires that a queue with a TTL is empty, unless a clock fault keeps its head from expiring. In that case
+// it returns the IDs of the head and of the messages behind it, which expire only when they reach the head.
+func (r *run) unexpired(ctx context.Context, b *broker.Broker, queue string) ([]uint64, error) {
+	left, err := r.work.client.Queue(queue).Browse(ctx, 1)
+	if err != nil || len(left) == 0 {
+		return nil, err
+	}
+	head := left[0]
+	if !head.Timestamp.After(time.Now()) && !r.clockWasBehind.Load() {
+		return nil, fmt.Errorf("message %d of %s has not expired after %s", head.Offset, queue, time.Since(head.Timestamp))
+	}
+	r.checked("expiries delayed by a clock", 1)
+	return publishedLog(ctx, b, queue, record.Offset(head.Offset))
+}
+
+// publishedLog returns the IDs of all messages that a queue has ever stored, from an offset on.
+func publishedLog(ctx context.Context, b *broker.Broker, queue string, from record.Offset) (ids []uint64, err error) {
+	req := api.FetchAnywhereRequest{TopicPartition: api.TopicPartition{Topic: queue}, Offset: from, MaxBytes: 1 << 20}
+	for {
 		res, err := b.FetchAnywhere(ctx, req)
 		if err != nil || req.Offset >= res.HighWatermark {
 			return ids, err
@@ -216,6 +239,9 @@ func publishedLog(ctx context.Context, b *broker.Broker, queue string) (ids []ui
 		batches, err := record.Visible(res.Batches, nil)
 		for _, batch := range batches {
 			err = errors.Join(err, record.Walk(batch, decodeLimit, func(r *record.Record) error {
+				if r.Offset < from {
+					return nil
+				}
 				id, err := publishedID(r.Value)
 				ids = append(ids, id)
 				return err

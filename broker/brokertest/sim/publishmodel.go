@@ -66,15 +66,16 @@ func (p *publishModel) delivered(m *mq.Message) (mq.Verb, error) {
 	return mq.Ack, nil
 }
 
-// atRest requires one outcome for each message, and a completed retry cycle for each confirmed one.
-func (p *publishModel) atRest() error {
+// atRest requires one outcome for each message, and a completed retry cycle for each confirmed one that is not
+// among those waiting in waitQueue.
+func (p *publishModel) atRest(waiting []uint64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for id, m := range p.messages {
 		if m.outcomes != 1 {
 			return fmt.Errorf("message %d has %d outcomes", id, m.outcomes)
 		}
-		if m.err == nil && m.key == fanout && !m.retried {
+		if m.err == nil && m.key == fanout && !m.retried && !slices.Contains(waiting, uint64(id)) {
 			return fmt.Errorf("message %d has not completed its retry cycle", id)
 		}
 	}

@@ -19,3 +19,16 @@ func TestPublishModelFindsAnomalies(t *testing.T) {
 		}
 	}
 }
+
+func TestUnfinishedRetriesMustBeWaiting(t *testing.T) {
+	var p publishModel
+	for range 3 {
+		p.Stored(p.add("sender", fanout), nil)
+	}
+	p.messages[0].retried = true
+	for name, waiting := range map[string][]uint64{"correct": {2, 1}, "one lost": {0, 2}, "both lost": nil} {
+		if err := p.atRest(waiting); (err == nil) != (name == "correct") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

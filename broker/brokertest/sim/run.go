@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -109,6 +110,8 @@ type run struct {
 
 	faulting context.Context // ends when the healing begins
 	heal     context.CancelFunc
+
+	clockWasBehind atomic.Bool // a fault has set some broker's clock to before the true time
 
 	mu       sync.Mutex
 	timeline []string
@@ -417,11 +420,16 @@ func (r *run) ready() error {
 func (r *run) eventually(within time.Duration, f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), within)
 	defer cancel()
+	var previous error
 	for {
 		err := f(ctx)
 		if err == nil {
 			return nil
 		}
+		if ctx.Err() != nil && previous != nil { // the deadline has interrupted this attempt, so its error says little
+			err = fmt.Errorf("%w; the last attempt: %w", previous, err)
+		}
+		previous = err
 		r.reap()
 		r.startAll(r.c.Members()...)
 		if sleep(ctx, 100*time.Millisecond) != nil {
