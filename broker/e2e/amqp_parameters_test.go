@@ -80,7 +80,7 @@ func testSecuredParameters(admin, user management) {
 	user.want("GET cluster-name", "", 200, "named")
 	user.want("DELETE vhost-limits/%2F/max-queues", "", 401)
 	user.want("POST vhosts/%2F/deletion/protection", "", 401)
-	user.want("GET health/checks/certificate-expiration/1/days", "", 200)
+	user.want("GET health/checks/certificate-expiration/0/days", "", 200)
 	user.want("GET health/checks/certificate-expiration/200/years", "", 503, "expires")
 }
 

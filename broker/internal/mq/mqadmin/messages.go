@@ -86,20 +86,21 @@ func (a Admin) findImportTarget(ctx context.Context, queue mq.Name) (*importTarg
 	if queue.VHost == "" || queue.Name == "" {
 		return nil, mq.Refuse(mq.PreconditionFailed, "name a virtual host and a queue")
 	}
-	found, err := a.Queues(ctx, mq.Scope{VHost: queue.VHost, Queue: queue.Name})
+	found, err := Retry(ctx, a, mq.OpDeclareQueue, mq.Topology.DeclareQueue,
+		mq.DeclareQueue{QueueDefinition: mq.QueueDefinition{Name: queue}, Passive: true})
 	switch {
-	case err != nil && mq.RefusalOf(err) != mq.NotFound:
-		return nil, err
-	case len(found) == 0:
+	case mq.RefusalOf(err) == mq.NotFound:
 		return nil, errNoImportTarget(queue)
-	case found[0].Topic == "":
+	case err != nil:
+		return nil, err
+	case found.Topic == "":
 		return nil, mq.Refuse(mq.PreconditionFailed, "the queue %.255q is not durable", queue.Name)
-	case found[0].Subscription != "":
+	case found.Subscription != "":
 		return nil, mq.Refuse(mq.PreconditionFailed, "the queue %.255q is a subscription", queue.Name)
-	case found[0].Down:
+	case found.Down:
 		return nil, api.Errorf(api.CodeLeaderNotAvailable, "the queue %.255q is not available", queue.Name)
 	}
-	return &importTarget{found[0]}, nil
+	return &importTarget{found}, nil
 }
 
 func (t *importTarget) limited() bool {
@@ -122,8 +123,8 @@ func (t *importTarget) admit(bodyBytes int) error {
 }
 
 func errNoImportTarget(queue mq.Name) error {
-	return api.Errorf(api.CodeUnknownTopicOrPartition,
-		"no queue %.255q in the virtual host %.255q, or you lack permission to see it", queue.Name, queue.VHost)
+	return api.Errorf(api.CodeUnknownTopicOrPartition, "no queue %.255q in the virtual host %.255q",
+		queue.Name, queue.VHost)
 }
 
 type importOutcome struct {
