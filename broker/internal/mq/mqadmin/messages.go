@@ -99,8 +99,14 @@ func (a Admin) findImportTarget(ctx context.Context, queue mq.Name) (*importTarg
 		return nil, mq.Refuse(mq.PreconditionFailed, "the queue %.255q is a subscription", queue.Name)
 	case found.Down:
 		return nil, api.Errorf(api.CodeLeaderNotAvailable, "the queue %.255q is not available", queue.Name)
+	case found.Settings.MaxBytes == mq.Unlimited:
+		return &importTarget{found}, nil
 	}
-	return &importTarget{found}, nil
+	measured, err := a.Queues(ctx, mq.Scope{VHost: queue.VHost, Queue: queue.Name}) // a declaration counts no bytes
+	if len(measured) > 0 {
+		found.Statistics = measured[0].Statistics
+	}
+	return &importTarget{found}, err
 }
 
 func (t *importTarget) limited() bool {
