@@ -36,5 +36,5 @@ func writeOffsetsTopic(s *session, name string) {
 }
 
 func checkOffsetsTopic(s *session, name string) {
-	equal(s, "record of the commit", describeRecord(s.commitRecord(name)), valuesOf(s.read(name, 1, false))[0])
+	equal(s, "record of the commit", describeRecord(s.commitRecord(name)), valuesOf(s.read(name, 0, false))[0])
 }
