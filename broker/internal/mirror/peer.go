@@ -89,6 +89,8 @@ type SwitchRequest struct {
 	Incarnations map[string]int64
 	// Copiers names the module.Copiers that the target runs.
 	Copiers []string
+	// CopiedGroups names, in StepReverse, the groups whose settings the target has copied. Older releases leave it nil.
+	CopiedGroups []string `json:",omitempty"`
 }
 
 // Target names the link.

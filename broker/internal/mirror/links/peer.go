@@ -173,6 +173,9 @@ func (e *Engine) reverse(ctx context.Context, m *metadata.Mirror, req mirror.Swi
 		return refused("the topics were made writable again, so the clusters may have diverged")
 	}
 	if m.State == mirror.Demoted {
+		if err := e.adoptGroups(ctx, m, req.CopiedGroups); err != nil {
+			return err
+		}
 		_, err = e.store(ctx, mirror.Active, metadata.SetMirror{Link: *m})
 	}
 	return err

@@ -3,6 +3,7 @@ package links
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -215,5 +216,33 @@ func (c subscriptionCopy) write(ctx context.Context, s *metadata.State, cmd meta
 			return nil, api.Errorf(api.CodeControllerNotAvailable, "it was changed concurrently")
 		}
 		return &metadata.MirrorCopy{Link: c.link.Name, Revision: c.link.Revision, Group: &cmd}, nil
+	})
+}
+
+// namesThatFit returns the first names, as many as fill half of a request to the source.
+func namesThatFit(names []string) []string {
+	size := 0
+	for i, name := range names {
+		encoded, _ := json.Marshal(name) // a string always encodes
+		size += len(encoded) + len(",")
+		if size > mirror.MaxPeerRequestBytes/2 {
+			return names[:i]
+		}
+	}
+	return names
+}
+
+// adoptGroups marks, at the old source of a switchover, the groups that the new source has copied as copies of the
+// reverse link. A round marks only the groups that its source still has, so it would keep one that was deleted there
+// before the first round.
+func (e *Engine) adoptGroups(ctx context.Context, link *metadata.Mirror, names []string) error {
+	r := &round{Engine: e, link: link}
+	return r.inParallel(len(names), func(i int) error {
+		_, copied := slices.BinarySearch(link.Copied.Groups, names[i])
+		if copied || len(e.state().Group(names[i])) == 0 {
+			return nil
+		}
+		mark := &metadata.MirrorCopy{Link: link.Name, Revision: link.Revision, Group: &metadata.AlterGroup{Group: names[i]}}
+		return r.tolerate(e.route.Change(ctx, mark), "subscription", names[i]) // a refusal must not stop the switchover
 	})
 }

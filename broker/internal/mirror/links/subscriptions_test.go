@@ -98,6 +98,22 @@ func TestSubscriptionsFollow(t *testing.T) {
 	from.awaitGroupSetting("billing", filter, "")
 }
 
+func TestDeletionBeforeTheFirstReverseRoundFollows(t *testing.T) {
+	const filter = "queue.filter"
+	from, to := pair(t)
+	from.subscribe("gone", settings{filter: "attributes:a"})
+	from.subscribe("kept", settings{filter: "attributes:a"})
+	to.failAt(switchover, mirror.StepReverse, false)
+	from.subscribe("uncopied", settings{filter: "attributes:a"})
+	from.fault.Store(&fault{text: `"Inspect"`}) // no round of the reverse link succeeds
+	try(to.promote(switchover)).must(t)
+	to.configure("gone", nil)
+	from.fault.Store(nil)
+	from.awaitGroupSetting("gone", filter, "")
+	from.awaitRounds(2)
+	equal(t, strings.Join(try(from.b().GroupsWithSettings(from.ctx)).must(t), " "), "kept uncopied")
+}
+
 // Only the target has the Pub/Sub listener, so only it can push.
 func TestPushesAndExpiryWaitForPromotion(t *testing.T) {
 	var pushes atomic.Int32

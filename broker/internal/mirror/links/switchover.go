@@ -117,6 +117,9 @@ func (p *promotion) step(step string) mirror.PeerRequest {
 			req.Topics = append(req.Topics, mirror.TopicPair{Name: t.Name, SourceID: t.Mirror.SourceID, TargetID: t.ID})
 		}
 	}
+	if step == mirror.StepReverse {
+		req.CopiedGroups = namesThatFit(m.Copied.Groups)
+	}
 	return mirror.PeerRequest{Switch: req}
 }
 
