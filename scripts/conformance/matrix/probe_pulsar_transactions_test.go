@@ -2,29 +2,57 @@ package matrix
 
 import (
 	"context"
+	"crypto/tls"
+	"net"
+	"sync/atomic"
 
 	"github.com/apache/pulsar-client-go/pulsar"
 )
 
-func withTransactions(o *pulsar.ClientOptions) { o.EnableTransaction = true }
+// transactionalPulsar returns a client with transactions. Closing it does not stop its connections to the coordinators
+// from being made again, so their handshakes are refused. Their logins could otherwise fail, and delay later ones.
+func (s *session) transactionalPulsar() (pulsar.Client, error) {
+	var closed atomic.Bool
+	s.release(func() { closed.Store(true) })
+	return s.pulsar(func(o *pulsar.ClientOptions) {
+		o.EnableTransaction = true
+		o.TLSConfig = o.TLSConfig.Clone()
+		o.TLSConfig.VerifyConnection = func(tls.ConnectionState) error {
+			if closed.Load() {
+				return net.ErrClosed
+			}
+			return nil
+		}
+	})
+}
 
-// inPulsarTransaction commits what do has done. After an error the transaction is left to its timeout.
+// inPulsarTransaction commits what do has done. After an error the transaction is left to its timeout. The client waits
+// for a coordinator without a limit, so a goroutine is left behind if ctx ends.
 func inPulsarTransaction(ctx context.Context, c pulsar.Client, do func(pulsar.Transaction) error) error {
-	txn, err := c.NewTransaction(dialTimeout)
-	if err != nil {
+	done := make(chan error, 1)
+	go func() {
+		txn, err := c.NewTransaction(dialTimeout)
+		if err == nil {
+			err = do(txn)
+		}
+		if err == nil {
+			err = txn.Commit(ctx)
+		}
+		done <- err
+	}()
+	select {
+	case err := <-done:
 		return err
+	case <-ctx.Done():
+		return ctx.Err()
 	}
-	if err := do(txn); err != nil {
-		return err
-	}
-	return txn.Commit(ctx)
 }
 
 // pulsarTransactions is pulsarSubscription with each send and each acknowledgement in a transaction.
 func pulsarTransactions() *state {
 	const id = "pulsar-transactions"
 	sender := func(s *session) (sendFunc, error) {
-		c, err := s.pulsar(withTransactions)
+		c, err := s.transactionalPulsar()
 		if err != nil {
 			return nil, err
 		}
@@ -37,7 +65,7 @@ func pulsarTransactions() *state {
 		}, err
 	}
 	receiver := func(s *session) (receiveFunc, error) {
-		c, err := s.pulsar(withTransactions)
+		c, err := s.transactionalPulsar()
 		if err != nil {
 			return nil, err
 		}
