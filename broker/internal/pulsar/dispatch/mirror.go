@@ -10,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/module/partitioncopy"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/cursor"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
@@ -68,6 +69,19 @@ type mirrorStore struct {
 
 func (m *mirrorStore) prefix() string { return tenancy.Of(m.tp.Topic).Prefix() }
 
+// compactionItem is the cursor of compaction. It belongs to the topic, so neither a link's groups nor their ACLs apply.
+var compactionItem = partitioncopy.Key{Name: pulsar.CompactionSubscription}
+
+func isCursor(k partitioncopy.Key) bool { return k.Subscription || k == compactionItem }
+
+// cursorName returns the name of an item's cursor. ok is false if the item lacks the tenant's prefix.
+func cursorName(k partitioncopy.Key, prefix string) (name string, ok bool) {
+	if k == compactionItem {
+		return k.Name, true
+	}
+	return strings.CutPrefix(k.Name, prefix)
+}
+
 func (m *mirrorStore) SourceDigests() (map[partitioncopy.Key]uint64, error) { return m.digests(true) }
 func (m *mirrorStore) TargetDigests() (map[partitioncopy.Key]uint64, error) { return m.digests(false) }
 func (*mirrorStore) Base(partitioncopy.Key) ([]byte, error)                 { return nil, nil }
@@ -79,6 +93,9 @@ func (m *mirrorStore) digests(source bool) (map[partitioncopy.Key]uint64, error)
 	}
 	return out, m.machine.Each(func(name string, c cursor.Cursor, copied bool) {
 		k := partitioncopy.Key{Subscription: true, Name: m.prefix() + name}
+		if name == pulsar.CompactionSubscription {
+			k = compactionItem
+		}
 		out[k] = 0
 		if source || copied {
 			out[k] = partitioncopy.Digest(c.Marshal())
@@ -95,10 +112,11 @@ func (m *mirrorStore) Seal(ctx context.Context, keys []partitioncopy.Key) error 
 	return l.controlled(func() error {
 		var marks []cursor.Event
 		for _, k := range keys {
-			s := l.subscriptions[key{name: strings.TrimPrefix(k.Name, m.prefix())}]
-			if !k.Subscription {
+			if !isCursor(k) {
 				continue
 			}
+			name, _ := cursorName(k, m.prefix())
+			s := l.subscriptions[key{name: name}]
 			if s == nil || !s.durable { // the next round removes it from the target
 				return api.Errorf(api.CodeLeaderNotAvailable, "a subscription was deleted during the switchover")
 			}
@@ -116,8 +134,9 @@ func (m *mirrorStore) Seal(ctx context.Context, keys []partitioncopy.Key) error 
 }
 
 func (m *mirrorStore) Export(w partitioncopy.Want) (patch []byte, more bool, err error) {
-	if w.Subscription {
-		if c, exists := m.machine.CursorUntil(strings.TrimPrefix(w.Name, m.prefix()), w.End); exists {
+	if isCursor(w.Key) {
+		name, _ := cursorName(w.Key, m.prefix())
+		if c, exists := m.machine.CursorUntil(name, w.End); exists {
 			patch = w.Whole(c.Marshal())
 		}
 		return patch, false, nil
@@ -172,9 +191,9 @@ func (l *leader) importAll(prefix string, patches []partitioncopy.Patch, errs []
 	var events []cursor.Event
 	cursors := map[string]cursor.Cursor{}
 	for i, p := range patches {
-		name, ok := strings.CutPrefix(p.Name, prefix)
+		name, ok := cursorName(p.Key, prefix)
 		switch {
-		case !p.Subscription:
+		case !isCursor(p.Key):
 			errs[i] = l.checkProducers(p.Data)
 			if errs[i] == nil {
 				events = append(events, cursor.Event{Kind: cursor.SetProducers, Cursor: cursor.Cursor{Data: p.Data}})
