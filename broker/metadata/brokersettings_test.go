@@ -24,7 +24,8 @@ func TestBrokerSettingsTable(t *testing.T) {
 		t.Error("the table is not in order")
 	}
 	for _, s := range BrokerSettings {
-		if s.Doc == "" || s.Type == 0 || s.parse("nonsense value") == nil && s.Type != api.ConfigString {
+		freeText := s.Type == api.ConfigString || s.Key == "group."+StreamsTags
+		if s.Doc == "" || s.Type == 0 || s.parse("nonsense value") == nil && !freeText {
 			t.Errorf("%+v", s)
 		}
 	}

@@ -247,6 +247,9 @@ func amqpParameters() *state {
 	const id, vhost = "amqp091-parameters", "limited"
 	name := unique()
 	declare := func(s *session) error {
+		if _, err := createPlainTopic(s, id); err != nil { // for the operations on topics
+			return err
+		}
 		api := s.rest("rabbitmq-http", "/api")
 		return errors.Join(api.call(s.ctx, "PUT /vhosts/"+vhost, "{}", nil),
 			api.call(s.ctx, "PUT /operator-policies/"+vhost+"/cap", `{"pattern": "", "definition": {"max-length": 7}}`, nil),

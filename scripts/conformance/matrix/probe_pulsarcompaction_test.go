@@ -55,5 +55,5 @@ func pulsarCompaction() *state {
 		}
 		return errors.Join(expect("TTL", got, ttl), compacted(s))
 	}
-	return &state{name: "compaction and TTL", id: id, declare: declare, check: check}
+	return &state{name: "compaction and TTL", id: id, declare: declare, check: check, newest: true}
 }
