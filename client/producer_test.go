@@ -764,10 +764,8 @@ func testAppendAfterTheLastEpoch(t *testing.T) {
 		return err
 	}
 	first := try(testContext(t))
-	for epoch := 0; epoch < math.MaxInt16; {
-		if errors.Is(try(ended()), client.ErrOutcomeUnknown) {
-			epoch++
-		}
+	if err := p.RestartAppends(client.TopicPartition{Topic: "t"}, math.MaxInt16); err != nil {
+		t.Fatal(err)
 	}
 	if err := errors.Join(first, try(testContext(t))); err != nil || len(f.Values("t", 0)) != 2 {
 		t.Errorf("the partition has %v: %v", f.Values("t", 0), err)

@@ -2,6 +2,8 @@ package access
 
 import (
 	"github.com/rabbitmq/amqp091-go"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -105,8 +107,15 @@ func (t *trial) createSubscription() {
 	t.address = "/queue/" + t.key
 	t.createTopic(t.name, nil)
 	t.useLog()
-	must(t.T, errorOf(pb.NewQueueManagementClient(t.broker.rootConn).CreateSubscriptionQueue(t.ctx,
-		&pb.CreateSubscriptionQueueRequest{Queue: &pb.QueueRef{Queue: t.name, Subscription: t.key}})))
+	create := func() error {
+		return errorOf(pb.NewQueueManagementClient(t.broker.rootConn).CreateSubscriptionQueue(t.ctx,
+			&pb.CreateSubscriptionQueueRequest{Queue: &pb.QueueRef{Queue: t.name, Subscription: t.key}}))
+	}
+	err := create()
+	for status.Code(err) == codes.Unavailable && t.ctx.Err() == nil { // a busy broker's metadata can lag
+		err = create()
+	}
+	must(t.T, err)
 	topic, group := t.acl(api.OpRead, api.ResourceTopic, t.name), t.acl(api.OpRead, api.ResourceGroup, t.key)
 	name := t.acl(api.OpAll, api.ResourceTopic, t.key)
 	own := []api.ACL{t.acl(api.OpAll, api.ResourceTopic, t.own), t.acl(api.OpAll, api.ResourceGroup, t.own),
