@@ -42,6 +42,9 @@ func Move(ctx context.Context, conn *amqp.Connection, queue string, to Target) (
 	}
 	m := &mover{from: from, to: to}
 	err = m.run(ctx)
+	if m.unconfirmed > 0 {
+		from.awaitAcknowledgements()
+	}
 	// Closing requeues what was not acknowledged, and its reply shows that the acknowledgements have arrived.
 	lost := from.conn.IsClosed() || from.channel.IsClosed()
 	if closeErr := from.channel.Close(); lost || closeErr != nil {
@@ -140,18 +143,21 @@ func (m *mover) store(ctx context.Context, b batch) error {
 	return nil
 }
 
-// acknowledge returns the messages that are not stored.
+// acknowledge returns the messages that are not stored. One acknowledgement covers all messages before the first of
+// these, so that a consumer's acknowledgements are not held back (see awaitAcknowledgements).
 func (m *mover) acknowledge(b batch, stored []bool) (rest batch, err error) {
+	isStored := func(i int) bool { return i < len(stored) && i < len(b.tags) && stored[i] }
 	for i, tag := range b.tags {
-		if i >= len(stored) || !stored[i] {
+		if !isStored(i) {
 			rest.messages = append(rest.messages, b.messages[i])
 			rest.tags = append(rest.tags, tag)
 			continue
 		}
 		m.result.Moved++
 		m.unconfirmed++
-		if err == nil {
-			err = m.from.channel.Ack(tag, false)
+		leading := len(rest.tags) == 0
+		if err == nil && (!leading || !isStored(i+1)) {
+			err = m.from.channel.Ack(tag, leading)
 		}
 	}
 	if err != nil {

@@ -127,3 +127,12 @@ func (s *source) readAhead() int {
 	}
 	return 0
 }
+
+// awaitAcknowledgements must precede the close of the channel. RabbitMQ sends a quorum queue about 32 acknowledgements
+// of basic.get at a time, and drops the others with the channel. The answer to another basic.get follows the first
+// ones, upon which it sends the rest. A message that this takes is requeued by the close.
+func (s *source) awaitAcknowledgements() {
+	if s.deliveries == nil {
+		_, _, _ = s.channel.Get(s.queue, false) // an error closes the channel, which the caller sees
+	}
+}
