@@ -159,7 +159,8 @@ func (c *candidate) newNumber(req schemas.RegisterRequest) (int32, error) {
 func (r *request) addVersion(s *space, req schemas.RegisterRequest, v *version, c *change) (err error) {
 	d, sub := v.def, s.subjects[req.Subject]
 	q := s.sequenceOf(d.context)
-	if d.id, d.guid = cmp.Or(req.ID, q.byFingerprint[d.fingerprint]), req.GUID; d.id == 0 {
+	d.id, d.guid = cmp.Or(req.ID, q.byFingerprint[d.fingerprint]), req.GUID
+	if d.id == 0 {
 		if d.id, err = q.newID(r.metadata(), r.idRank(), v.createdMs, c); err != nil {
 			return err
 		}
