@@ -212,6 +212,15 @@ const (
 
 	// SchemaContexts: contexts and aliases in the schema registry.
 	SchemaContexts Level = 10
+
+	// Connections: the calls that list and close the connections of every protocol, and list a topic's producers.
+	Connections Level = 10
+
+	// MessageTraces: the calls that report the state of one message for each reader of its topic.
+	MessageTraces Level = 10
+
+	// ReaderHistory: the calls that report the recent backlog, age and acknowledgement rate of readers.
+	ReaderHistory Level = 10
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.
