@@ -1,0 +1,121 @@
+package console
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+var groupActions = []action{
+	{
+		Name: "reset-offsets", Group: "Groups", Title: "Reset a group's offsets", Button: "Reset offsets",
+		Does: "group reset-offsets", plan: planReset, run: runReset,
+		About: "Skips or replays records. Stop the group's members first.",
+		Fields: []field{
+			groupField,
+			{Name: "topic", Label: "Topic", Kind: "text", Optional: true, Hint: "Empty: all topics with committed offsets."},
+			{Name: "to", Label: "Reset to", Kind: "choice",
+				Options: []option{{"earliest", "the oldest record"}, {"latest", "the end"}, {"time", "a time"},
+					{"offset", "an offset"}, {"shift", "shift by a number of records (negative: backwards)"}}},
+			{Name: "at", Label: "Time, offset or number", Kind: "text", Optional: true,
+				Hint: "A time such as 2026-01-31T15:04:05Z."},
+		},
+	},
+	{
+		Name: "delete-group", Group: "Groups", Title: "Delete a group", Button: "Delete group", Danger: true,
+		Does: "group delete", plan: planDeleteGroup, run: runDeleteGroup,
+		About:  "Deletes a group that has no members, and its committed offsets.",
+		Fields: []field{groupField},
+	},
+}
+
+func (f form) reset(dry bool) (req api.ResetOffsetsRequest, words []string, err error) {
+	req = api.ResetOffsetsRequest{Group: f["group"], DryRun: dry}
+	words = []string{"group", "reset-offsets", f["group"]}
+	if f["topic"] != "" {
+		req.Topics = []string{f["topic"]}
+		words = append(words, "--topics", f["topic"])
+	}
+	to := f["to"]
+	switch to {
+	case "earliest":
+		req.Kind = api.ResetEarliest
+	case "latest":
+		req.Kind = api.ResetLatest
+	case "time":
+		req.Kind = api.ResetTimestamp
+		req.Value, err = parseTime(f["at"])
+		to += ":" + f["at"]
+	case "offset", "shift":
+		req.Kind = api.ResetOffset
+		if to == "shift" {
+			req.Kind = api.ResetShift
+		}
+		if req.Value, err = strconv.ParseInt(f["at"], 10, 64); err != nil {
+			err = api.Errorf(api.CodeInvalidRequest, "%q is not a number", f["at"])
+		}
+		to += ":" + f["at"]
+	default:
+		err = api.Errorf(api.CodeInvalidRequest, "a reset target is required")
+	}
+	return req, append(words, "--to", to, "--execute"), err
+}
+
+func planReset(ctx context.Context, b Broker, f form) (plan, error) {
+	req, words, err := f.reset(true)
+	if err != nil {
+		return plan{}, err
+	}
+	resets, err := b.ResetOffsets(ctx, req)
+	if err != nil {
+		return plan{}, err
+	}
+	p := plan{table: table{Heads: []string{"Partition", "Now", "Then", "Effect"}}, Command: command(words...)}
+	var skipped, repeated int64
+	for _, r := range resets {
+		from, effect := strconv.FormatInt(int64(r.From), 10), "starts here"
+		switch moved := record.Distance(r.From, r.To) - record.Distance(r.To, r.From); {
+		case r.From < 0:
+			from = "–"
+		case moved > 0:
+			effect, skipped = "skips "+countOf(moved), skipped+moved
+		case moved < 0:
+			effect, repeated = "reads "+countOf(-moved)+" again", repeated-moved
+		default:
+			effect = "stays"
+		}
+		p.row(fmt.Sprintf("%s/%d", r.Topic, r.Partition), from, strconv.FormatInt(int64(r.To), 10), effect)
+	}
+	p.Nothing = len(resets) == 0
+	p.Text = fmt.Sprintf("Group %s skips %s records and reads %s again.", f["group"], countOf(skipped), countOf(repeated))
+	return p, nil
+}
+
+func runReset(ctx context.Context, b Broker, f form) (string, error) {
+	req, _, err := f.reset(false)
+	if err != nil {
+		return "", err
+	}
+	_, err = b.ResetOffsets(ctx, req)
+	return link("/group", "name", f["group"]), err
+}
+
+func planDeleteGroup(ctx context.Context, b Broker, f form) (plan, error) {
+	d, err := b.DescribeGroup(ctx, f["group"])
+	if err != nil {
+		return plan{}, err
+	}
+	if len(d.Members) > 0 {
+		return plan{}, api.Errorf(api.CodeGroupNotEmpty, "group %q has %s: stop them first", f["group"],
+			plural(len(d.Members), "member"))
+	}
+	return plan{Text: fmt.Sprintf("Deletes group %s and its offsets in %s.", d.Group, plural(len(d.Offsets), "partition")),
+		Command: command("group", "delete", d.Group)}, nil
+}
+
+func runDeleteGroup(ctx context.Context, b Broker, f form) (string, error) {
+	return "/groups", b.DeleteGroup(ctx, f["group"])
+}
