@@ -6,29 +6,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/proto/record"
 )
-
-func TestFilters(t *testing.T) {
-	r := &record.Record{
-		Key:     []byte("ada-7"),
-		Value:   []byte(`{"customer":{"name":"ada"},"items":[{"price":9.50},{"price":10}],"paid":true,"note":null}`),
-		Headers: []record.HeaderField{{Key: "trace", Value: []byte("abc")}},
-	}
-	for filter, want := range map[string]bool{
-		"": true, "ada": true, "abc": true, "trace": true, "grace": false, "key:ada": true, "key:price": false,
-		"value:price": true, "value:ada-7": false,
-		"header:trace": true, "header:trace=ab": true, "header:trace=x": false, "header:price": false,
-		".customer.name=ada": true, "$.customer.name=ada": true, ".customer.name=ad": false, ".items[1].price=10": true,
-		".items[0].price=9.50": true,
-		".items[2].price=10":   false, ".items[x]=1": false, ".paid=true": true, ".note=null": true,
-		".customer.name.more=ada": false, ".paid": false,
-	} {
-		if got := parseFilter(filter)(r); got != want {
-			t.Errorf("%q: %t", filter, got)
-		}
-	}
-}
 
 func TestContent(t *testing.T) {
 	for in, want := range map[string]content{

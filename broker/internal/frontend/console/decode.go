@@ -8,14 +8,14 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas/payloads"
 	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/proto/record/search"
 	"github.com/flotilla-log/flotilla/proto/schema"
 	"github.com/flotilla-log/flotilla/proto/schema/schemaid"
 )
 
 // Limits of decoding, for one page.
 const (
-	decodedSchemas = 32      // for keys, and as many for values
-	decodedBytes   = 1 << 20 // of one key or value
+	decodedSchemas = 32 // for keys, and as many for values
 	lookupTime     = 2 * time.Second
 )
 
@@ -83,7 +83,7 @@ func (d *schemaDecoder) record(r *record.Record) (key, value decoded) {
 func (d *schemaDecoder) decode(cache map[schemaRef]loadedSchema, data, header []byte, ref schemaRef) decoded {
 	out := decoded{data: data, size: len(data)}
 	frame, err := schemaid.Parse(data, header)
-	if data == nil || len(data) > decodedBytes || d.ctx.Err() != nil || ref.subject == "" && err != nil {
+	if data == nil || len(data) > search.DecodedBytesMax || d.ctx.Err() != nil || ref.subject == "" && err != nil {
 		return out
 	}
 	name := ref.subject + "@" + payloads.RevisionID(ref.version)

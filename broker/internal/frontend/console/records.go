@@ -20,6 +20,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/properties"
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/proto/record/keyhash"
+	"github.com/flotilla-log/flotilla/proto/record/search"
 	typed "github.com/flotilla-log/flotilla/proto/units"
 )
 
@@ -130,6 +131,15 @@ func consumeCommand(v *recordsView) string {
 	}
 	from := map[string]string{"newest": "last:50", "oldest": "earliest", "offset": "offset:" + v.At, "time": "time:" +
 		v.At}[v.From]
+	if v.Find != "" {
+		words = append(words, "--filter", v.Find, "--readable")
+		if v.From == "newest" {
+			from = "earliest" // last:50 would search only 50 records, and the page searches until it has 50 matches
+		}
+		if v.Live {
+			from = "latest"
+		}
+	}
 	words = append(words, "--from", from)
 	if !v.Live {
 		words = append(words, "--until", "end")
@@ -139,6 +149,10 @@ func consumeCommand(v *recordsView) string {
 
 // browse reads the partitions chosen, several at a time.
 func (v *recordsView) browse(q *request) error {
+	filter, err := search.Parse(v.Find)
+	if err != nil {
+		return api.Errorf(api.CodeInvalidRequest, "%v", err)
+	}
 	partitions := make([]int32, 0, v.Partitions)
 	if v.Partition != "" {
 		n, err := strconv.ParseInt(v.Partition, 10, 32)
@@ -161,7 +175,7 @@ func (v *recordsView) browse(q *request) error {
 	decoder := newSchemaDecoder(q, v.Topic)
 	eachOf(q.Context(), len(partitions), func(ctx context.Context, i int) {
 		scans[i] = &scan{broker: q.broker, tp: api.TopicPartition{Topic: v.Topic, Partition: partitions[i]},
-			match: parseFilter(v.Find), bytes: share, until: time.Now().Add(scanTime), decoder: decoder}
+			match: filter.Match, bytes: share, until: time.Now().Add(scanTime), decoder: decoder}
 		errs[i] = scans[i].run(ctx, v.From, v.At)
 	})
 	if err := errors.Join(errs...); err != nil && !slices.Contains(errs, nil) {
@@ -381,72 +395,6 @@ func (s *scan) take(batch []byte, fate func(record.Header) string, to record.Off
 		return fmt.Errorf("%s/%d: the batch at offset %d: %w", s.tp.Topic, s.tp.Partition, h.BaseOffset, err)
 	}
 	return nil
-}
-
-// parseFilter understands:
-//
-//	text               in the key, the value or a header
-//	key:text           in the key
-//	value:text         in the value
-//	header:name=text   in that header
-//	.path.to=text      the value is JSON and has that there; .items[0].price works, too
-func parseFilter(s string) func(*record.Record) bool {
-	if s == "" {
-		return func(*record.Record) bool { return true }
-	}
-	if text, ok := strings.CutPrefix(s, "key:"); ok {
-		return func(r *record.Record) bool { return strings.Contains(string(r.Key), text) }
-	}
-	if text, ok := strings.CutPrefix(s, "value:"); ok {
-		return func(r *record.Record) bool { return strings.Contains(string(r.Value), text) }
-	}
-	if text, ok := strings.CutPrefix(s, "header:"); ok {
-		name, value, _ := strings.Cut(text, "=")
-		return func(r *record.Record) bool {
-			return slices.ContainsFunc(r.Headers,
-				func(h record.HeaderField) bool { return h.Key == name && strings.Contains(string(h.Value), value) })
-		}
-	}
-	if path, ok := strings.CutPrefix(strings.TrimPrefix(s, "$"), "."); ok {
-		if path, want, ok := strings.Cut(path, "="); ok {
-			return func(r *record.Record) bool { return hasAt(r.Value, path, want) }
-		}
-	}
-	return func(r *record.Record) bool {
-		return strings.Contains(string(r.Key), s) || strings.Contains(string(r.Value), s) ||
-			slices.ContainsFunc(r.Headers, func(h record.HeaderField) bool {
-				return strings.Contains(h.Key, s) || strings.Contains(string(h.Value), s)
-			})
-	}
-}
-
-// hasAt says whether JSON has a value at a path.
-func hasAt(b []byte, path, want string) bool {
-	d := json.NewDecoder(strings.NewReader(string(b)))
-	d.UseNumber()
-	var v any
-	if d.Decode(&v) != nil {
-		return false
-	}
-	for name := range strings.FieldsFuncSeq(path, func(r rune) bool { return strings.ContainsRune(".[]", r) }) {
-		switch in := v.(type) {
-		case map[string]any:
-			v = in[name]
-		case []any:
-			i, err := strconv.Atoi(name)
-			if err != nil || i < 0 || i >= len(in) {
-				return false
-			}
-			v = in[i]
-		default:
-			return false
-		}
-	}
-	if s, ok := v.(string); ok {
-		return s == want
-	}
-	text, err := json.Marshal(v)
-	return err == nil && string(text) == want
 }
 
 // content is a key, a value or a header as people read it.
