@@ -4,10 +4,11 @@
 //	console.go   who is served, and which page a request is for
 //	session.go   logins
 //	page.go      how pages become HTML, and how often that is done
+//	menu.go      the two levels of the menu
 //	chart.go, format.go   the last hour as a line; numbers as people read them
 //	cluster.go, clients.go, topics.go, records.go, groups.go, queues.go, operate.go   the pages
 //
-// docs/operating/monitoring.md describes its use.
+// docs/operating/console.md describes its use.
 package console
 
 import (

@@ -3,8 +3,10 @@ package console
 import (
 	"fmt"
 	"html/template"
+	"math"
 	"net/url"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,9 +16,10 @@ import (
 
 // functions are what templates can call.
 var functions = template.FuncMap{
-	"bytes": bytesOf, "count": func(n any) string { return countOf(reflect.ValueOf(n).Int()) }, "duration": durationOf,
-	"time": timeOf, "plural": plural, "version": func() string { return version },
-	"link": link, "join": joinIDs, "dict": dict,
+	"bytes": bytesOf, "count": func(n any) string { return countOf(integerOf(n)) }, "duration": durationOf,
+	"time": timeOf, "version": func() string { return version },
+	"plural": func(n any, noun string) string { return plural(integerOf(n), noun) },
+	"link":   link, "join": joinIDs, "dict": dict,
 }
 
 // countOf writes 1234567 as 1,234,567; what is not known is a dash.
@@ -87,9 +90,28 @@ func timeOf(ms int64) string {
 	return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z")
 }
 
-func plural(n int, noun string) string {
+// integerOf converts a template's argument, which may have any integer type.
+func integerOf(n any) int64 {
+	v := reflect.ValueOf(n)
+	if v.CanUint() {
+		return int64(min(v.Uint(), math.MaxInt64))
+	}
+	return v.Int()
+}
+
+// plural writes a count with its noun, which must have a regular plural.
+func plural[T ~int | ~int32 | ~int64](n T, noun string) string {
 	if n == 1 {
 		return "1 " + noun
+	}
+	endsIn := func(endings ...string) bool {
+		return slices.ContainsFunc(endings, func(ending string) bool { return strings.HasSuffix(noun, ending) })
+	}
+	switch {
+	case endsIn("s", "x", "tch", "sh"):
+		noun += "e"
+	case endsIn("y") && !endsIn("ay", "ey", "oy"):
+		noun = strings.TrimSuffix(noun, "y") + "ie"
 	}
 	return countOf(n) + " " + noun + "s"
 }

@@ -29,12 +29,6 @@ type page struct {
 	look func(*request) (data any, title string, err error)
 }
 
-// tabs are the menu.
-var tabs = []struct{ Path, Title string }{
-	{"/", "Cluster"}, {"/topics", "Topics"}, {"/records", "Records"}, {"/groups", "Groups"}, {"/queues", "Queues"},
-	{"/operate", "Operate"},
-}
-
 var pages = []page{
 	{path: "/{$}", title: "Cluster", tab: "/", template: "cluster", every: time.Second, look: clusterPage},
 	{path: "/clients", title: "Kafka clients", tab: "/", template: "clients", every: 5 * time.Second, look: clientsPage},
@@ -55,14 +49,14 @@ var pages = []page{
 
 // layout is what every page is made of.
 type layout struct {
-	Title, Tab string
-	Tabs       any
-	EveryMs    int64
-	User       string // who is logged in, with a password or a certificate
-	CanWrite   bool
-	Data       any
-	Error      string
-	Retry      bool // the error may pass by itself
+	Title    string
+	Menu     menu
+	EveryMs  int64
+	User     string // who is logged in, with a password or a certificate
+	CanWrite bool
+	Data     any
+	Error    string
+	Retry    bool // the error may pass by itself
 }
 
 //go:embed pages
@@ -142,7 +136,7 @@ func (c *Console) hold(ctx context.Context, tag string, get func() *made) *made 
 }
 
 func (c *Console) render(q *request, p page, data any, err error) (status int, body []byte) {
-	l := layout{Title: p.title, Tab: p.tab, Tabs: tabs, EveryMs: p.every.Milliseconds(),
+	l := layout{Title: p.title, Menu: menuOf(p, q.ofTenant()), EveryMs: p.every.Milliseconds(),
 		CanWrite: q.mode == Full, Data: data}
 	if live, ok := data.(interface{ Every() time.Duration }); ok {
 		l.EveryMs = live.Every().Milliseconds()
