@@ -51,9 +51,13 @@ func (t *Transactions) mark(ctx context.Context, markers []txn.Marker) error {
 func (t *Transactions) markAnywhere(ctx context.Context, m txn.Marker) error {
 	ctx, cancel := context.WithTimeout(ctx, t.route.CallTimeout)
 	defer cancel()
+	m.Participant, _ = t.locate(m.Participant)
 	leader, err := t.route.LeaderByID(m.TopicPartition, m.ID)
 	switch leader {
 	case api.NoBroker:
+		if err == nil {
+			err = t.confirmDeleted(m.Participant)
+		}
 	case t.route.ID:
 		err = t.markHere(ctx, m)
 	default:
@@ -70,9 +74,10 @@ func (t *Transactions) onMark(ctx context.Context, m txn.Marker) (struct{}, erro
 }
 
 func (t *Transactions) markHere(ctx context.Context, m txn.Marker) error {
+	m.Participant, _ = t.locate(m.Participant)
 	if err := t.route.CheckIdentity(m.TopicPartition, m.ID); err != nil {
 		if api.CodeOf(err) == api.CodeUnknownTopicOrPartition {
-			return nil // deleted: there is nothing to end
+			return t.confirmDeleted(m.Participant) // then there is nothing to end
 		}
 		return err
 	}

@@ -100,8 +100,16 @@ func (c *Coordinator) Running(questions []Question) ([]bool, error) {
 	running := make([]bool, len(questions))
 	t.machine.each(func(p *producer) {
 		for _, i := range byProducer[p.producerID] {
-			running[i] = p.open() && p.number == questions[i].Number && p.has(questions[i].Participant)
+			running[i] = p.open() && p.number == questions[i].Number && p.hasUnderAnyName(questions[i].Participant)
 		}
 	})
 	return running, nil
+}
+
+// hasUnderAnyName also finds a partition whose topic was deleted during the transaction, and is kept as an
+// api.RetainedTopic.
+func (p *producer) hasUnderAnyName(x Participant) bool {
+	original := x
+	original.Topic = api.OriginalTopic(x.Topic)
+	return p.has(x) || p.has(original)
 }
