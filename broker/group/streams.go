@@ -136,17 +136,18 @@ func (g *group) freeTasks(m *member, epoch int32) (free []part) {
 	if len(free) == 0 {
 		return nil
 	}
+	inProcess := map[api.TopicPartition]bool{}
 	for _, other := range g.members {
 		if other == m || other.profile.Process != m.profile.Process {
 			continue
 		}
-		free = slices.DeleteFunc(free, func(t part) bool {
-			_, same := other.held(t)
-			_, otherRole := other.held(inOtherRole(t))
-			return same || otherRole
-		})
+		for _, p := range slices.Concat(other.parts, other.revoking) {
+			inProcess[p.TopicPartition] = true
+		}
 	}
-	return free
+	return slices.DeleteFunc(free, func(t part) bool {
+		return inProcess[t.TopicPartition] || inProcess[inOtherRole(t).TopicPartition]
+	})
 }
 
 func sameTasks(a, b []part) bool {

@@ -28,18 +28,21 @@ type Plan struct {
 	topology *Topology
 	existing map[string]int32 // 0: the topic does not exist
 	derived  map[string]int32 // of internal topics; nil if they cannot be derived
-	index    map[string]int   // of each subtopology, by ID
+	// inputs has the input topics of each subtopology, by its ID. Those with more existing partitions come first.
+	inputs map[string][]string
 }
 
 // NewPlan follows Kafka, so that an application keeps its internal topics when it changes the broker or the protocol.
 // counts has the partition count of each of topology.Topics, or 0 for a topic that does not exist.
 func NewPlan(topology *Topology, counts []int32) *Plan {
-	p := &Plan{topology: topology, existing: make(map[string]int32, len(counts)), index: map[string]int{}}
+	p := &Plan{topology: topology, existing: make(map[string]int32, len(counts)), inputs: map[string][]string{}}
 	for i, name := range topology.Topics() {
 		p.existing[name] = counts[i]
 	}
-	for i, s := range topology.Subtopologies {
-		p.index[s.ID] = i
+	for _, s := range topology.Subtopologies {
+		names := s.Inputs()
+		slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(p.existing[b], p.existing[a]) })
+		p.inputs[s.ID] = names
 	}
 	for _, stage := range []func() *Status{p.findSources, p.derive, p.checkSize, p.findInternal} {
 		p.Problem = stage()
@@ -202,18 +205,10 @@ func (p *Plan) findInternal() *Status {
 // Tasks returns how many tasks a subtopology has: the highest partition count among its inputs. It returns 0 for an
 // unknown ID.
 func (p *Plan) Tasks(subtopology string) (n int32) {
-	for _, name := range p.inputs(subtopology) {
+	for _, name := range p.inputs[subtopology] {
 		n = max(n, p.count(name))
 	}
 	return n
-}
-
-func (p *Plan) inputs(subtopology string) []string {
-	i, ok := p.index[subtopology]
-	if !ok {
-		return nil
-	}
-	return p.topology.Subtopologies[i].Inputs()
 }
 
 // Configured returns the topology with the derived partition counts of its internal topics.
@@ -221,13 +216,16 @@ func (p *Plan) Configured() Topology {
 	return p.topology.withInternal(func(t *InternalTopic) { t.Partitions = cmp.Or(p.derived[t.Name], t.Partitions) })
 }
 
-// Partitions returns the existing input partitions of sorted tasks.
+// Partitions returns the existing input partitions of sorted tasks. It looks at no topic that lacks them, because a
+// heartbeat calls it for every member.
 func (p *Plan) Partitions(tasks []Task) (out []TopicPartitions) {
 	for _, set := range BySubtopology(tasks) {
-		for _, topic := range p.inputs(set.Subtopology) {
-			if n, _ := slices.BinarySearch(set.Partitions, p.existing[topic]); n > 0 {
-				out = append(out, TopicPartitions{topic, set.Partitions[:n:n]})
+		for _, topic := range p.inputs[set.Subtopology] {
+			n, _ := slices.BinarySearch(set.Partitions, p.existing[topic])
+			if n == 0 {
+				break
 			}
+			out = append(out, TopicPartitions{topic, set.Partitions[:n:n]})
 		}
 	}
 	return out

@@ -179,3 +179,39 @@ func TestTasksGoWhereTheirStateIs(t *testing.T) {
 		t.Errorf("%v, want %s", got, want)
 	}
 }
+
+func TestPartitionsOfALaterLargerTopic(t *testing.T) {
+	p := planOf(&Topology{Subtopologies: []Subtopology{{ID: "0", Sources: []string{"a", "b"}}}},
+		map[string]int32{"a": 1, "b": 4})
+	if got := fmt.Sprint(p.Partitions([]Task{{"0", 3}})); got != "[{b [3]}]" {
+		t.Error(got)
+	}
+}
+
+// The group has the most members, tasks and standbys. Nearly all members are in one process, which can have only one
+// copy of each task, so its members have the fewest tasks and are passed over for each standby.
+func TestLargestAssignment(t *testing.T) {
+	const standbys = 5
+	p, members := readyPlan(1, TasksMax-1), make([]Candidate, 2000)
+	for i := range members {
+		members[i].Process = fmt.Sprint(min(i, standbys+1))
+	}
+	if err := checkAssignment(p, members, standbys, p.Assign(members, standbys)); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestAssignorConsidersAShareOfEachMembersOffsets(t *testing.T) {
+	members := make([]Candidate, 2000)
+	share := offsetsMax / len(members)
+	for n := range int32(share + 1) {
+		members[0].Offsets = append(members[0].Offsets, TaskOffset{Task{"1", n}, 1})
+	}
+	claims := 0
+	for _, task := range newAssignor(readyPlan(1, 1000), members, make([]Assignment, len(members))).tasks {
+		claims += len(task.claims)
+	}
+	if claims != share {
+		t.Errorf("%d offsets were considered, want %d", claims, share)
+	}
+}

@@ -2,12 +2,15 @@ package streamsgroup
 
 import (
 	"cmp"
-	"math"
 	"slices"
 )
 
 // Sticky is Kafka's name for the assignor.
 const Sticky = "sticky"
+
+// offsetsMax bounds the task offsets that one assignment considers. Each member has an equal share. Offsets only say
+// where a task recovers soonest, so the others can be ignored.
+const offsetsMax = 400_000
 
 // Candidate is a member as the assignor sees it.
 type Candidate struct {
@@ -50,6 +53,7 @@ type assignor struct {
 type worker struct {
 	process int
 	thread  int // how many members of its process come before it
+	rank    int // its index in assignor.workers, which decides between equal loads
 	out     *Assignment
 }
 
@@ -93,10 +97,14 @@ func newAssignor(p *Plan, candidates []Candidate, out []Assignment) *assignor {
 			w.process, w.thread = before.process, before.thread+1
 		}
 		a.workers, last[c.Process] = append(a.workers, w), w
+		c.Offsets = c.Offsets[:min(len(c.Offsets), offsetsMax/len(candidates))]
 		w.claim(c, byTask)
 	}
 	a.processes = len(last)
 	slices.SortStableFunc(a.workers, func(v, w *worker) int { return cmp.Compare(v.thread, w.thread) })
+	for i, w := range a.workers {
+		w.rank = i
+	}
 	for _, t := range a.tasks {
 		slices.SortStableFunc(t.claims, func(c, d claim) int {
 			return cmp.Or(cmp.Compare(c.role, d.role), cmp.Compare(d.offset, c.offset))
@@ -162,18 +170,23 @@ func (a *assignor) keep(t *placement, worst role, copies int) {
 	}
 }
 
-// fill gives a task to the workers with the fewest tasks, until the task has so many copies. There must be as many
+// fill gives each task to the workers with the fewest tasks, until it has so many copies. There must be as many
 // processes.
-func (a *assignor) fill(t *placement, copies int) {
-	for len(t.processes) < copies {
-		var best *worker
-		least := math.MaxInt
-		for _, w := range a.workers {
-			if w.load() < least && !slices.Contains(t.processes, w.process) {
-				best, least = w, w.load()
+func (a *assignor) fill(tasks []*placement, copies int) {
+	idle := newIdlest(a.workers, a.processes)
+	var taken []int
+	for _, t := range tasks {
+		taken = taken[:0]
+		for len(t.processes) < copies {
+			w := idle.takeProcess()
+			taken = append(taken, w.process)
+			if !slices.Contains(t.processes, w.process) {
+				a.give(t, w)
 			}
 		}
-		a.give(t, best)
+		for _, process := range taken {
+			idle.putBack(process)
+		}
 	}
 }
 
@@ -186,9 +199,7 @@ func (a *assignor) assignActive() {
 			a.keep(t, worst, 1)
 		}
 	}
-	for _, t := range a.tasks {
-		a.fill(t, 1)
-	}
+	a.fill(a.tasks, 1)
 }
 
 func (a *assignor) assignStandbys(standbys int) {
@@ -199,7 +210,5 @@ func (a *assignor) assignStandbys(standbys int) {
 			a.keep(t, worst, 1+standbys)
 		}
 	}
-	for _, t := range stateful {
-		a.fill(t, 1+standbys)
-	}
+	a.fill(stateful, 1+standbys)
 }
