@@ -145,6 +145,9 @@ func (p *play) work(ctx context.Context, flights []flight) error {
 	case <-ctx.Done():
 		return fmt.Errorf("%d of %d results came", got.count.Load(), len(want))
 	}
+	if err := p.awaitSurvivors(ctx); err != nil {
+		return err
+	}
 	for _, w := range p.workers {
 		if err := w.stop(); err != nil {
 			return err
