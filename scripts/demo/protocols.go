@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -23,6 +24,8 @@ const (
 	amqpQueue  = "delays"
 	sqsQueue   = "billing"
 	sqsWorkers = 16
+	// sqsAttempts is the default of the AWS SDKs.
+	sqsAttempts = 3
 )
 
 // listeners are those that the brokers need for this file.
@@ -141,11 +144,32 @@ func workSQS(ctx context.Context, c *sqs.Client, url *string, in *inbox) error {
 		done.Entries = append(done.Entries,
 			types.DeleteMessageBatchRequestEntry{Id: new(fmt.Sprint(i)), ReceiptHandle: m.ReceiptHandle})
 	}
-	deleted, err := c.DeleteMessageBatch(ctx, done)
-	if err == nil && len(deleted.Failed) > 0 {
-		return fmt.Errorf("deleting a message: %s", aws.ToString(deleted.Failed[0].Message))
+	return deleteAll(ctx, c.DeleteMessageBatch, done)
+}
+
+// deleteFunc is the SDK's DeleteMessageBatch.
+type deleteFunc func(
+	context.Context, *sqs.DeleteMessageBatchInput, ...func(*sqs.Options),
+) (*sqs.DeleteMessageBatchOutput, error)
+
+// deleteAll repeats the entries that have failed through a fault of the server. The SDK repeats a failed request, but
+// a batch reports its failed entries in a successful response, and leaves them to the application.
+func deleteAll(ctx context.Context, deleteBatch deleteFunc, req *sqs.DeleteMessageBatchInput) error {
+	for attempt := 1; ; attempt++ {
+		deleted, err := deleteBatch(ctx, req)
+		if err != nil || len(deleted.Failed) == 0 {
+			return err
+		}
+		failed := map[string]bool{}
+		for _, f := range deleted.Failed {
+			if f.SenderFault || attempt == sqsAttempts {
+				return fmt.Errorf("deleting a message: %s", aws.ToString(f.Message))
+			}
+			failed[aws.ToString(f.Id)] = true
+		}
+		req.Entries = slices.DeleteFunc(req.Entries,
+			func(e types.DeleteMessageBatchRequestEntry) bool { return !failed[aws.ToString(e.Id)] })
 	}
-	return err
 }
 
 // inbox collects the messages of all workers. It leaves out those that are delivered again.
