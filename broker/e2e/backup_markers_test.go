@@ -3,12 +3,14 @@ package e2e
 import (
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/coordinators"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/testkit/inspect"
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
@@ -30,6 +32,11 @@ func TestRestoreWritesMissingCommitMarkers(t *testing.T) {
 	})
 	old.CreateTopic("fast", 1, 1)
 	const transactionalID, group, groupPartition = "a", "b", 2
+	var stale pulsar.TransactionID
+	old.Eventually("a Pulsar transaction", func() (err error) {
+		stale, err = pulsar.Begin(ctx, old.Broker(1), 0, 10*time.Minute)
+		return err
+	})
 	producer := kafkaClient(t, old.Cluster, kgo.TransactionalID(transactionalID))
 	id, epoch, err := producer.ProducerID(ctx)
 	old.must(err)
@@ -71,4 +78,13 @@ func TestRestoreWritesMissingCommitMarkers(t *testing.T) {
 	if api.CodeOf(err) != api.CodeUnknownProducer {
 		t.Errorf("a producer of the old cluster gets %v", err)
 	}
+	var fresh pulsar.TransactionID
+	c.Eventually("a Pulsar transaction", func() (err error) {
+		fresh, err = pulsar.Begin(ctx, c.Broker(1), 0, 10*time.Minute)
+		return err
+	})
+	if err := pulsar.End(ctx, c.Broker(1), stale, true); api.CodeOf(err) != pulsar.CodeNoTransaction {
+		t.Errorf("Pulsar transaction %v of the old cluster gets %v beside the new %v", stale, err, fresh)
+	}
+	c.must(pulsar.CheckOpen(ctx, c.Broker(1), fresh))
 }

@@ -29,9 +29,9 @@ func TestGroupsThatHaveLostDifferentAmounts(t *testing.T) {
 	s := newSuite(t)
 	s.c.CreateTopic("offline", 1, 1)
 	s.place("offline", 0, []int32{5})
-	names := []string{"positions", "transactions", "MQTT outbox", "shards"}
+	names := []string{"positions", "transactions", "MQTT outbox", "shards", "Pulsar transactions"}
 	var meanwhile, checks []func()
-	for _, prepare := range []scenario{positions, transactions, mqttOutbox, shards} {
+	for _, prepare := range []scenario{positions, transactions, mqttOutbox, shards, pulsarTransactions} {
 		during, check := prepare(s)
 		meanwhile, checks = append(meanwhile, during), append(checks, check)
 	}

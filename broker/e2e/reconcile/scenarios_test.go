@@ -9,6 +9,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/streams"
 	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
 	"github.com/flotilla-log/flotilla/broker/internal/testkit/inspect"
@@ -119,6 +120,40 @@ func transactions(s *suite) (meanwhile, check func()) {
 		s.wantFinding("committed in lagging/0")
 		s.wantFinding("aborted in lagging/0")
 		s.wantFinding("aborted in complete/0")
+	}
+}
+
+// pulsarTransactions has a coordinator lose transactions, so that their slots are free again with the same epochs.
+// The 16 slots are spread over both coordinator partitions.
+func pulsarTransactions(s *suite) (meanwhile, check func()) {
+	beginAll := func() (ids []pulsar.TransactionID) {
+		for coordinator := range uint64(pulsar.Coordinators) {
+			var id pulsar.TransactionID
+			s.c.Eventually("a Pulsar transaction", func() (err error) {
+				id, err = pulsar.Begin(s.ctx, s.c.Broker(2), coordinator, 10*time.Minute)
+				return err
+			})
+			ids = append(ids, id)
+		}
+		return ids
+	}
+	var earlier []pulsar.TransactionID
+	return func() { earlier = beginAll() }, func() {
+		later, lost := beginAll(), 0
+		for _, id := range earlier {
+			err := pulsar.End(s.ctx, s.c.Broker(2), id, false)
+			if api.CodeOf(err) == pulsar.CodeNoTransaction {
+				lost++
+			} else {
+				s.must(err)
+			}
+		}
+		for _, id := range later {
+			s.must(pulsar.CheckOpen(s.ctx, s.c.Broker(2), id))
+		}
+		if lost == 0 {
+			s.Error("the recovery has lost no transaction")
+		}
 	}
 }
 

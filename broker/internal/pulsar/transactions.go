@@ -41,7 +41,7 @@ const Coordinators = 16
 // TransactionID is what a client holds of a transaction. Coordinator is Pulsar's most significant half, and follows
 // from the slot. Number is the other half, which clients require to be positive:
 //
-//	36 bits  the low bits of the producer ID
+//	36 bits  the tag of the producer ID
 //	15 bits  the producer's epoch
 //	12 bits  the slot of the user's transactional ID
 type TransactionID struct{ Coordinator, Number uint64 }
@@ -51,9 +51,18 @@ const (
 	producers = 1 << 36
 )
 
+// tagOf shortens a producer ID. IDs with the same high bits never share a tag. Restores and recoveries advance the IDs
+// by multiples of large powers of two, so the high bits are hashed into the tag: such a step then leads back to an
+// earlier tag only by a chance of about 1 in 2^36.
+func tagOf(producerID int64) uint64 {
+	const goldenRatio = 0x9e3779b97f4a7c15
+	high := uint64(producerID) / producers
+	return (uint64(producerID) + (high*goldenRatio)>>28) % producers
+}
+
 // TransactionIDOf returns the ID of the transaction that a producer runs in a slot.
 func TransactionIDOf(slot int, p api.ProducerID) TransactionID {
-	number := (uint64(p.ID)%producers*epochs+uint64(p.Epoch))*txnid.PulsarSlots + uint64(slot)
+	number := (tagOf(p.ID)*epochs+uint64(p.Epoch))*txnid.PulsarSlots + uint64(slot)
 	return TransactionID{Coordinator: uint64(slot) % Coordinators, Number: number}
 }
 

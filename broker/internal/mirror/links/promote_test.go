@@ -10,7 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -59,6 +61,24 @@ func TestPromotionCatchesUp(t *testing.T) {
 	to.Stop(1)
 	to.Restart(1)
 	equal(t, to.Produce("orders", 0, "f"), 5)
+}
+
+func (s *site) beginPulsarTransaction() (id pulsar.TransactionID) {
+	s.Eventually("a Pulsar transaction", func() (err error) {
+		id, err = pulsar.Begin(s.ctx, s.Broker(1), 0, 10*time.Minute)
+		return err
+	})
+	return id
+}
+
+// The first transaction of each cluster has the same slot and epoch.
+func TestPromotedClusterKnowsNoPulsarTransactionOfItsSource(t *testing.T) {
+	from, to := pair(t)
+	stale := from.beginPulsarTransaction()
+	try(to.promote(force)).must(t)
+	fresh := to.beginPulsarTransaction()
+	equal(t, api.CodeOf(pulsar.End(to.ctx, to.Broker(1), stale, true)), pulsar.CodeNoTransaction)
+	equal(t, pulsar.CheckOpen(to.ctx, to.Broker(1), fresh), nil)
 }
 
 func TestForcedPromotionReportsLag(t *testing.T) {

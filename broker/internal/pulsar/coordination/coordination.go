@@ -5,11 +5,13 @@
 // number of IDs, its slots, and a transaction borrows a free one.
 //
 //  1. A transaction is one epoch of its slot's producer. Every end raises the epoch, so a late request is refused.
-//  2. The client's TransactionID has the slot, the epoch and a part of the producer ID. With the authenticated user,
+//  2. The client's TransactionID has the slot, the epoch and a tag of the producer ID. With the authenticated user,
 //     any broker can derive the rest. The broker that began a transaction may therefore be lost.
 //  3. The coordinator alone says whether a slot is free. Brokers find one by trying slots at random.
 //  4. A slot knows the outcome of its last transaction until it is used again. It rests for a while if others are free,
 //     so that a client whose response was lost can repeat its request.
+//  5. Wherever a coordinator's epochs could go back, its slots get producer IDs that were never used: a restore and a
+//     recovery forget the slots, and a mirror does not copy them. So an old TransactionID names no new transaction.
 package coordination
 
 import (
