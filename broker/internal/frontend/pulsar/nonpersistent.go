@@ -8,7 +8,11 @@ import (
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-var errNonPersistent = refuse(wire.NotAllowed, "a non-persistent topic keeps neither messages nor subscriptions")
+var (
+	errNonPersistent = refuse(wire.NotAllowed, "a non-persistent topic keeps neither messages nor subscriptions")
+	// errNonPersistentTransaction refuses sends and acknowledgements, of which Pulsar supports neither.
+	errNonPersistentTransaction = refuse(wire.NotAllowed, "a non-persistent topic cannot take part in transactions")
+)
 
 // subscribeTo attaches a consumer. On a non-persistent topic, each subscription begins at the end of the log, and lasts
 // only while it has consumers.

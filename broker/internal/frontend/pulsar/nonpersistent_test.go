@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -42,7 +43,16 @@ func TestNonPersistent(t *testing.T) {
 	second := join()
 	expect[wire.Success](first.send(&wire.CloseConsumer{}))
 	p.write(message(2, "next")).receipts(2)
-	second.gets("next")
+	next := second.get("next")
+
+	tc := c.connect()
+	open := tc.begin(time.Minute)
+	equal(t, second.ackIn(open, false, next), wire.NotAllowed)
+	sender := c.connect()
+	expect[wire.ProducerSuccess](sender.send(&wire.Producer{Topic: topic}))
+	refusal := expect[wire.SendError](sender.write(open.message(0, "in a transaction")))
+	equal(t, strings.Contains(refusal.Message, "cannot take part in transactions"), true)
+	equal(t, tc.end(open, wire.Abort), accepted)
 
 	for mode, want := range map[int32]bool{wire.Persistent: false, wire.NonPersistent: true} {
 		listed := expect[wire.GetTopicsResponse](p.send(&wire.GetTopics{Namespace: "public/default", Mode: mode}))

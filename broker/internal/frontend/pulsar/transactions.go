@@ -117,6 +117,11 @@ func (c *conn) ackInTransaction(f *frame, r *wire.Ack, k *consumer, acks []pulsa
 	if k == nil {
 		return request(c, f, *r.RequestID, func(context.Context, *wire.Ack) (any, error) { return nil, errNoConsumer })
 	}
+	if k.target.name.NonPersistent {
+		return request(c, f, *r.RequestID, func(context.Context, *wire.Ack) (any, error) {
+			return nil, errNonPersistentTransaction
+		})
+	}
 	previous, accepted := k.lastAck, make(chan struct{})
 	k.lastAck = accepted
 	return request(c, f, *r.RequestID, func(ctx context.Context, r *wire.Ack) (any, error) {

@@ -21,6 +21,10 @@ func (w *pipeline) mustLand() bool {
 
 // launchInTransaction is launch for entries of one transaction. Their flight has ended when it returns.
 func (w *pipeline) launchInTransaction(limit int) {
+	if w.target.name.NonPersistent {
+		w.queue[w.launched].invalid = errNonPersistentTransaction
+		return
+	}
 	entries, size := w.next(min(mergedBytes, limit/2))
 	f := &flight{entries: len(entries), before: w.progress, first: true, done: make(chan struct{})}
 	valid := true
