@@ -28,7 +28,7 @@ const (
 type policyState struct {
 	// lock guards the fields up to idle, and comes before leader.control. It is a channel for the same reason.
 	lock                 chan struct{}
-	backlog, uncompacted gauge
+	backlog, uncompacted meter
 	loggedAt             time.Time // of the last warning about a quota
 	idle                 map[*subscription]idleness
 
