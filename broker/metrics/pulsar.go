@@ -19,3 +19,19 @@ func (s *Set) LookAtPulsarPolicies(messages, subscriptions func() float64) {
 		prometheus.NewCounterFunc(prometheus.CounterOpts{Namespace: namespace, Name: "pulsar_expired_subscriptions_total",
 			Help: "Pulsar subscriptions deleted for having no consumer, once for each partition."}, subscriptions))
 }
+
+// LookAtPulsarTransactions registers the gauges of Pulsar's transactions. Each scrape calls the functions.
+func (s *Set) LookAtPulsarTransactions(pendingRanges, pendingRatio, bytes, inDoubt func() float64) {
+	gauge := func(value func() float64, name, help string) {
+		s.registry.MustRegister(
+			prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: namespace, Name: name, Help: help}, value))
+	}
+	gauge(pendingRatio, "pulsar_pending_ack_limit_ratio",
+		"Highest use of the limit on pending Pulsar acknowledgements by one user in one partition.")
+	gauge(pendingRanges, "pulsar_pending_ack_ranges",
+		"Ranges that open Pulsar transactions have acknowledged in the partitions that this broker leads.")
+	gauge(bytes, "pulsar_transaction_bytes",
+		"Estimated memory of pending Pulsar acknowledgements and of transactions in doubt, at their leaders.")
+	gauge(inDoubt, "pulsar_transactions_in_doubt",
+		"Pulsar transactions that have a send with an unknown outcome, once for each partition.")
+}

@@ -62,6 +62,7 @@ func describeAll(t *testing.T) []described {
 	s.LookAtMQTT(nil)
 	s.LookAtPulsar(nil, nil)
 	s.LookAtPulsarPolicies(nil, nil)
+	s.LookAtPulsarTransactions(nil, nil, nil, nil)
 	s.LookAtStorage(nil)
 	s.LookAtTenants(nil)
 	s.LoadMoves()

@@ -52,7 +52,7 @@ func PositionBytes(ranges, pagesSize int64) int64 { return ranges*rangeCharge + 
 
 // bytes estimates the memory of the state.
 func (s *state) bytes() int64 {
-	return s.cursorBytes + PositionBytes(s.ranges+2*s.transactions.size, s.pagesSize) +
+	return s.cursorBytes + PositionBytes(s.ranges, s.pagesSize) + s.transactions.bytes() +
 		producersFactor*int64(len(s.producers))
 }
 

@@ -125,6 +125,9 @@ func (ts *transactions) count(p Pending, sign int64) {
 	}
 }
 
+// bytes estimates the memory of the pending acknowledgements.
+func (ts *transactions) bytes() int64 { return PositionBytes(2*ts.size, 0) }
+
 func (ts *transactions) add(name string, t Transaction, later Pending) {
 	if ts.open == nil {
 		ts.open, ts.sizes = map[Transaction]map[string]Pending{}, map[uint64]int64{}
@@ -214,6 +217,24 @@ func (m *Machine) HasPending(t Transaction) (has bool, err error) {
 func (m *Machine) PendingSize(owner uint64) (owned, all int64) {
 	m.Peek(func(s *state) { owned, all = s.transactions.sizes[owner], s.transactions.size })
 	return owned, all
+}
+
+// PendingUse describes the pending acknowledgements of a partition.
+type PendingUse struct {
+	Size    int64 // the sum of Pending.Size
+	Largest int64 // the largest such sum of one owner
+	Bytes   int64 // their part of the machine's charge
+}
+
+// PendingUse returns what the pending acknowledgements count toward limits and budgets.
+func (m *Machine) PendingUse() (use PendingUse) {
+	m.Peek(func(s *state) {
+		use.Size, use.Bytes = s.transactions.size, s.transactions.bytes()
+		for _, size := range s.transactions.sizes {
+			use.Largest = max(use.Largest, size)
+		}
+	})
+	return use
 }
 
 // EndTransactions implements partition.TransactionalMachine.

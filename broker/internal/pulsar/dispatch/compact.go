@@ -23,8 +23,8 @@ import (
 // latest message of a key.
 //
 // A compaction may stop at any offset, and then hides nothing after it. A message that deletes a key is hidden only
-// together with all earlier messages of that key, so a consumer that applies what it gets always ends with the same
-// table.
+// together with all earlier messages of that key, so a consumer that starts afterwards ends with the same table as one
+// that gets every message. As in Pulsar, a consumer that has read a key before the compaction can miss its deletion.
 
 const (
 	// keptMax is the number of kept messages at which a compaction stops. Each may be a gap in the cursor.
@@ -140,7 +140,7 @@ func (l *leader) compact(s *subscription, end record.Offset) error {
 	var hidden cursor.Set
 	s.locked(func() { hidden = slices.Clone(s.acked) })
 	room := int(partitionRangesMax-l.machine.Ranges()) + len(hidden)
-	k := &keeper{limit: min(keptMax, l.allowance().ranges-1, room-1), latest: map[keyDigest]record.Offset{}}
+	k := &keeper{limit: max(min(keptMax, l.allowance().ranges-1, room-1), 0), latest: map[keyDigest]record.Offset{}}
 	reached, err := l.scan(k, hidden, end)
 	if err != nil {
 		return err
@@ -158,7 +158,8 @@ func (l *leader) compact(s *subscription, end record.Offset) error {
 	})
 	if err == nil && reached < end {
 		return api.Errorf(api.CodePolicyViolation,
-			"the compaction stopped at offset %d, because it can keep only %d messages", reached, k.limit)
+			"the compaction stopped at offset %d, because it can keep only %d messages: consumers get all messages from "+
+				"there on; spread the keys over more partitions, or set cleanup.policy=compact", reached, k.limit)
 	}
 	return err
 }

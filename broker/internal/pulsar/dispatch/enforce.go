@@ -37,6 +37,7 @@ type duty struct {
 
 // Enforce applies the policies to the partitions that this broker leads, until ctx ends.
 func (s *Service) Enforce(ctx context.Context) {
+	s.ready.Store(true)
 	e := &enforcement{Service: s}
 	for wake.Pause(ctx, enforceInterval) {
 		// An operator may just have removed a policy, so nothing expires by metadata that may be old.

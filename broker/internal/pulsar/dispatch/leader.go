@@ -52,6 +52,7 @@ type leader struct {
 
 	participation participation
 	sequences     sequences
+	doubts        doubts
 
 	mu      sync.Mutex
 	dirty   []*subscription
@@ -66,6 +67,7 @@ func newLeader(
 		subscriptions: map[key]*subscription{}, changed: make(chan struct{}, 1),
 		awaited: make(chan struct{}, 1), control: make(chan struct{}, 1)}
 	l.policy.lock, l.policy.loadedAt = make(chan struct{}, 1), log.Offsets().Stable
+	l.doubts.charge, l.doubts.arose = l.chargeDoubts, make(chan struct{}, 1)
 	for name, c := range l.machine.Cursors() {
 		l.subscriptions[key{name: name}] = newSubscription(l, name, true, c)
 	}
@@ -189,6 +191,9 @@ func (l *leader) write() {
 				due = time.After(flushDelay)
 			}
 			continue
+		case <-l.doubts.arose: // only a goroutine of the term may start another one without l.control
+			l.term.Go(l.forgetEndedDoubts)
+			continue
 		case <-due:
 		case <-l.awaited:
 		}
@@ -238,6 +243,7 @@ func (l *leader) flush() error {
 
 // end closes all consumers. Waiting for l.control also ensures that no dispatcher starts after the term has stopped.
 func (l *leader) end() {
+	l.doubts.close()
 	for _, done := range l.takeWaiters(true) {
 		done(errDeposed)
 	}

@@ -20,3 +20,12 @@ func Demote(ctx context.Context, l pulsar.Leader) error {
 	_, err := l.(*leader).log.SetRole(ctx, partition.Role{Mode: partition.ModeReadOnly, Epoch: 1})
 	return err
 }
+
+// CountInFlight makes it seem that so many bytes were in flight when the compaction threshold was last checked.
+func CountInFlight(ctx context.Context, term pulsar.Leader, bytes int64) error {
+	l := term.(*leader)
+	return l.withPolicyState(ctx, func() error {
+		l.policy.uncompacted.accepted += bytes
+		return nil
+	})
+}

@@ -3,6 +3,8 @@ package dispatch_test
 import (
 	"errors"
 	"math"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -28,7 +30,8 @@ func TestPolicies(t *testing.T) {
 		run  func(*topic)
 	}{{"ttl", messageTTL}, {"eviction", eviction}, {"blocked", blockedProducers}, {"idle", idleSubscriptions},
 		{"read-only", nothingExpiresWhileReadOnly}, {"truncation", truncation}, {"threshold", compactionThreshold},
-		{"view", compactedView}} {
+		{"in-flight", thresholdAfterAppendsInFlight}, {"limit", compactionAtItsLimit}, {"doubt", doubtLastsUntilTheEnd},
+		{"deleted", deletionsInTransactions}, {"retained", commitReachesARetainedTopic}, {"view", compactedView}} {
 		t.Run(test.name, func(t *testing.T) { test.run(newTopic(t, c, test.name)) })
 	}
 }
@@ -198,6 +201,37 @@ func compactionThreshold(t *topic) {
 	t.equal(t.backlogs(), "map[__compaction:2]")
 	t.setPolicies(`{"compaction_threshold":10}`)
 	t.await("the compaction", func(s pulsar.Stats) bool { return s.Subscriptions[0].Backlog == 1 })
+}
+
+// The replica has counted the appends before a check, and commits them after it.
+func thresholdAfterAppendsInFlight(t *topic) {
+	p := pulsar.Policies{CompactionBytes: 10}
+	t.enforce(p)
+	t.ok(dispatch.CountInFlight(t.ctx, t.term(), 1<<20))
+	t.send(update("a", "1"), update("a", "2"))
+	t.enforce(p)
+	t.await("the compaction", func(s pulsar.Stats) bool { return s.Compaction.State == pulsar.CompactionSucceeded })
+	t.equal(t.backlogs(), "map[__compaction:1]")
+}
+
+// The last new key is one too many, so the update of "a" that follows it hides nothing.
+func compactionAtItsLimit(t *topic) {
+	const limit, perBatch = 200_000, 20_000
+	t.send(update("a", "1"), update("a", "2"))
+	for first := 0; first < limit; first += perBatch {
+		records := singles(perBatch)
+		for i := range records {
+			records[i].Key, records[i].Value = []byte(strconv.Itoa(first+i)), []byte("v")
+		}
+		t.send(records)
+	}
+	t.send(update("a", "3"))
+	t.ok(t.alterPartition(pulsar.Compact))
+	t.await("the failure", func(s pulsar.Stats) bool { return s.Compaction.State == pulsar.CompactionFailed })
+	if reason := t.stats().Compaction.Error; !strings.Contains(reason, "offset 200001, because it can keep only 200000") {
+		t.Errorf("the status says %q", reason)
+	}
+	t.equal(t.backlogs(), "map[__compaction:200002]")
 }
 
 func compactedView(t *topic) {

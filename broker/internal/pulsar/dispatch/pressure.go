@@ -22,15 +22,16 @@ type allowance struct {
 	pages     int64 // cursor.Pages.Size of a partition, and of a non-durable subscription
 	producers int   // names in the deduplication state of a partition
 	silent    int   // of those names, the ones that have been silent for long; fewer than producers
+	doubts    int   // transactions in doubt in a partition
 }
 
 var allowances = [...]allowance{
 	queue.WithinShare: {cursors: subscriptionsMax, ranges: rangesMax, pages: pagesMax, producers: math.MaxInt,
-		silent: math.MaxInt},
-	queue.BeyondShare:   {cursors: 16, ranges: 1000, pages: 10_000, producers: math.MaxInt, silent: 100},
-	queue.BeyondCeiling: {cursors: 16, ranges: 1000, pages: 1000, producers: 1000, silent: 100},
-	queue.BeyondDouble:  {cursors: 1, ranges: 100, pages: 100, producers: 100, silent: 50},
-	queue.Exhausted:     {cursors: 1, ranges: 20, pages: 10, producers: 10, silent: 5},
+		silent: math.MaxInt, doubts: doubtsMax},
+	queue.BeyondShare:   {cursors: 16, ranges: 1000, pages: 10_000, producers: math.MaxInt, silent: 100, doubts: 100},
+	queue.BeyondCeiling: {cursors: 16, ranges: 1000, pages: 1000, producers: 1000, silent: 100, doubts: 100},
+	queue.BeyondDouble:  {cursors: 1, ranges: 100, pages: 100, producers: 100, silent: 50, doubts: 10},
+	queue.Exhausted:     {cursors: 1, ranges: 20, pages: 10, producers: 10, silent: 5, doubts: 10},
 }
 
 func (l *leader) allowance() allowance { return allowances[l.account.Pressure()] }

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -18,13 +19,10 @@ import (
 // All Pulsar producers of a transaction share its producer ID, and so its sequence numbers in a partition. They take
 // turns, one record batch at a time. Between turns the partition's own state has the next number, also for a new
 // leader. The exception is a batch with an unknown outcome: it may still be stored, and a batch with its numbers would
-// then count as a duplicate. So its transaction can append nothing more in this term.
+// then count as a duplicate. So its transaction can append nothing more in this term: see doubts.go.
 
 // sequencesKept is how many sequences a leader keeps before it drops those that are not in use.
 const sequencesKept = 256
-
-var errInDoubt = api.Errorf(api.CodeInvalidRequest,
-	"an earlier send of the transaction has an unknown outcome: abort the transaction")
 
 // sequence numbers the batches of one transaction. Whoever has sent to turn owns next and known.
 type sequence struct {
@@ -32,9 +30,7 @@ type sequence struct {
 	next  int32
 	known bool
 
-	// sequences.mu guards these.
-	users   int
-	inDoubt bool
+	users int // sequences.mu guards it
 }
 
 type sequences struct {
@@ -50,7 +46,7 @@ func (ss *sequences) acquire(producer api.ProducerID) *sequence {
 			ss.by = map[api.ProducerID]*sequence{}
 		}
 		if len(ss.by) >= sequencesKept {
-			maps.DeleteFunc(ss.by, func(_ api.ProducerID, s *sequence) bool { return s.users == 0 && !s.inDoubt })
+			maps.DeleteFunc(ss.by, func(_ api.ProducerID, s *sequence) bool { return s.users == 0 })
 		}
 		ss.by[producer] = &sequence{turn: make(chan struct{}, 1)}
 	}
@@ -70,10 +66,12 @@ func (l *leader) AppendInTransaction(ctx context.Context, t pulsar.Transaction, 
 	if err != nil {
 		return err
 	}
-	return l.service.Explain(ctx, t, l.appendInTurn(ctx, ref, write))
+	return l.service.Explain(ctx, t, l.appendInTurn(ctx, t, ref, write))
 }
 
-func (l *leader) appendInTurn(ctx context.Context, ref api.TransactionRef, write pulsar.AppendFunc) error {
+func (l *leader) appendInTurn(
+	ctx context.Context, t pulsar.Transaction, ref api.TransactionRef, write pulsar.AppendFunc,
+) error {
 	s := l.sequences.acquire(ref.Producer)
 	defer l.sequences.locked(func() { s.users-- })
 	select {
@@ -82,16 +80,11 @@ func (l *leader) appendInTurn(ctx context.Context, ref api.TransactionRef, write
 	case <-ctx.Done():
 		return service.TimedOut(ctx)
 	}
-	var inDoubt bool
-	l.sequences.locked(func() { inDoubt = s.inDoubt })
 	if l.term.Over() {
 		return errDeposed
 	}
-	if inDoubt {
-		if err := l.confirm(ctx); err != nil { // mostly, the term is about to end
-			return err
-		}
-		return errInDoubt
+	if refusal := l.doubts.admit(ref.Producer, l.allowance().doubts); refusal != nil {
+		return cmp.Or(l.confirm(ctx), refusal) // mostly, the term is about to end
 	}
 	if !s.known {
 		s.next = l.nextSequence(ref.Producer)
@@ -99,17 +92,21 @@ func (l *leader) appendInTurn(ctx context.Context, ref api.TransactionRef, write
 	records, err := write(txnid.With(l.term.Context(), ref.TransactionalID), ref.Producer, s.next)
 	s.next, s.known = record.AddSequence(s.next, int32(records)), err == nil
 	if err != nil && records > 0 && idempotent.MayBeStored(err) {
-		l.sequences.locked(func() { s.inDoubt = true })
+		l.doubts.add(ref.Producer, t)
 	}
 	return err
 }
 
+// isOpen reports whether the partition has records of a transaction, and lacks its marker.
+func (l *leader) isOpen(producer api.ProducerID) bool {
+	return slices.ContainsFunc(l.log.OpenTransactions(), func(t partition.OpenTransaction) bool {
+		return t.ProducerID == producer.ID && t.Epoch == producer.Epoch
+	})
+}
+
 // nextSequence asks the partition about a transaction that has no batch in flight.
 func (l *leader) nextSequence(producer api.ProducerID) int32 {
-	isOpen := func(t partition.OpenTransaction) bool {
-		return t.ProducerID == producer.ID && t.Epoch == producer.Epoch
-	}
-	if !slices.ContainsFunc(l.log.OpenTransactions(), isOpen) {
+	if !l.isOpen(producer) {
 		return 0
 	}
 	for _, p := range l.log.Producers() {

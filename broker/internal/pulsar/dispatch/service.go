@@ -34,6 +34,8 @@ type Service struct {
 	pageWrites atomic.Int64
 
 	expired    struct{ messages, subscriptions atomic.Int64 }
+	inDoubt    struct{ transactions, bytes atomic.Int64 }
+	ready      atomic.Bool // is set by Enforce; before that, a scrape of the metrics may find no replicas yet
 	clocks     Clocks
 	compacting chan struct{} // is full while a compaction runs
 }

@@ -48,6 +48,8 @@ func (m *Module) Open(h *module.Host) {
 	m.copier = partitioncopy.New(h.Route, m.service.Mirrored())
 	h.Metrics.LookAtPulsar(m.service.TrackedBytes, m.service.PageWrites)
 	h.Metrics.LookAtPulsarPolicies(m.service.ExpiredMessages, m.service.ExpiredSubscriptions)
+	h.Metrics.LookAtPulsarTransactions(m.service.PendingRanges, m.service.PendingRatio, m.service.TransactionBytes,
+		m.service.TransactionsInDoubt)
 }
 
 // Start begins to enforce the policies. A partition's dispatcher starts with its first request.
