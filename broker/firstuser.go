@@ -16,7 +16,8 @@ func (b *Broker) makeFirstUser() error {
 		if err != nil {
 			return err
 		}
-		u.Set[m] = metadata.Credential(c)
+		u.Set[m] = metadata.Credential{Iterations: c.Iterations, Salt: c.Salt, StoredKey: c.StoredKey,
+			ServerKey: c.ServerKey}
 	}
 	b.firstUser, b.cfg.BootstrapPassword = u, ""
 	return nil

@@ -28,10 +28,19 @@ func NewClusterRules(s *metadata.State, supers []api.Principal, latest func() *m
 func (r *Rules) index(a api.ACL, e entry) {
 	standing := r.standings[e.who]
 	standing.Allowed, standing.Denied = standing.Allowed || !e.deny, standing.Denied || e.deny
+	if !e.deny && a.Type == api.ResourceCluster && e.implies(api.OpAlter) {
+		standing.AltersCluster = true
+	}
 	r.standings[e.who] = standing
 	if !e.deny && (a.Type == api.ResourceTopic || a.Type == api.ResourceGroup) {
 		r.allowances[e.who] = append(r.allowances[e.who], allowance{a.Name, a.Pattern == api.PatternPrefixed, e.host})
 	}
+}
+
+// Administers reports whether a user is a super user, or has an ACL with which it can set the password of one.
+func (r *Rules) Administers(who api.Principal) bool {
+	_, rules, local := r.of(who)
+	return rules != nil && (rules.supers[local] || rules.standings[local].AltersCluster)
 }
 
 // allowance is an ACL that allows something on the topics or groups with a name.

@@ -31,6 +31,9 @@ type Credential struct {
 	Salt       []byte `json:"salt"`
 	StoredKey  []byte `json:"stored_key"`
 	ServerKey  []byte `json:"server_key"`
+	// SetByTag says that RabbitMQ's tag administrator, and no ACL, has allowed setting the password. It then does not
+	// count for a user who administers the cluster or a tenant. It needs feature.HostPermissions.
+	SetByTag bool `json:"set_by_tag,omitempty"`
 }
 
 // AlterUser sets and removes credentials of a user, all or none of them. The user is created with its first

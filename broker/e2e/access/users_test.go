@@ -114,6 +114,8 @@ func TestUsersOfRabbitMQ(t *testing.T) {
 		{"policymaker", policymakersStayAwayFromTopics}, {"monitoring", monitoringSeesAllQueues},
 		{"connections", connectionsNeedAPermission}, {"deletion", deletionsRemovePermissions},
 		{"passwords", passwordsAreKept}, {"definitions", definitionsHaveUsers}, {"tenants", tenantsKeepTheirUsers},
+		{"later topics", deadLettersAvoidLaterTopics}, {"waiting dead letters", confinedDeadLettersWait},
+		{"policy routes", policiesNeedTheirRoutes}, {"promotion", promotionsVoidPasswordsOfAdministrators},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.run(manager{T: t, broker: b, config: b.root}) })
 	}

@@ -10,14 +10,18 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
-// Credential is how package auth finds what passwords are checked with.
+// Credential is how package auth finds what passwords are checked with. A credential with SetByTag does not count while
+// its user administers the cluster, so its open sessions also end when the user is promoted.
 func (ad *Admin) Credential(user string, m api.Mechanism) (auth.Credential, bool) {
 	u := ad.node.Latest().Users[user]
 	if u == nil {
 		return auth.Credential{}, false
 	}
 	c, ok := u.Credentials[m]
-	return auth.Credential(c), ok
+	if c.SetByTag && ad.RulesNow().Administers(api.Principal{Type: api.UserPrincipal, Name: user}) {
+		return auth.Credential{}, false
+	}
+	return auth.Credential{Iterations: c.Iterations, Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey}, ok
 }
 
 // DescribeUsers implements api.Users.

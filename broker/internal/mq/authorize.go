@@ -68,7 +68,7 @@ func authorizeManaged(g ops.Guard, p Permission) error {
 	// The front end's own dead-letter queue needs no permission, but one that the client has chosen does.
 	if d, ok := g.Arg.(*DeclareQueue); ok && d.Arguments[DropTransientArgument] == nil {
 		read := destination.Access{Op: api.OpRead, Scope: need.Scope, Name: need.Name, Implied: free}
-		if err := checkDeadLetters(g, read, d.Arguments); err != nil {
+		if err := checkDeadLetters(g, read, d); err != nil {
 			return err
 		}
 	}
@@ -177,7 +177,7 @@ func authorizeDeclareQueue(g ops.Guard) error {
 	if err := checkTakeover(g, d); err != nil {
 		return err
 	}
-	return checkDeadLetters(g, objectAccess(api.OpRead, n, own), d.Arguments)
+	return checkDeadLetters(g, objectAccess(api.OpRead, n, own), d)
 }
 
 // isHarmless reports whether a declaration leaves the messages of an existing queue alone.

@@ -118,7 +118,7 @@ func (p *Publish) CheckRouted(to []Destination) error {
 		return nil
 	}
 	for _, d := range to {
-		if !d.Queue.Stream || d.Queue.Origin == OriginCreated {
+		if !d.Queue.IsPlainTopic() {
 			continue
 		}
 		if err := requireAccess(p.writer, objectAccess(api.OpWrite, d.Queue.Name, false)); err != nil {
@@ -162,9 +162,18 @@ func routingKeys(m *Message) iter.Seq[string] {
 	}
 }
 
-// checkDeadLetters checks the dead-letter exchange of a queue. read is what reading the queue needs.
-func checkDeadLetters(g ops.Guard, read destination.Access, arguments Table) error {
-	return checkForwarding(g, read, arguments["x-dead-letter-exchange"], arguments["x-dead-letter-routing-key"])
+// checkDeadLetters checks the dead-letter exchange of a queue, and sets Confined. read is what reading the queue needs.
+func checkDeadLetters(g ops.Guard, read destination.Access, d *DeclareQueue) error {
+	exchange, key := d.Arguments["x-dead-letter-exchange"], d.Arguments["x-dead-letter-routing-key"]
+	d.Confined = exchange == "" && !forwardsByACL(g.Permissions, d.Name.VHost, key)
+	return checkForwarding(g, read, exchange, key)
+}
+
+// forwardsByACL reports whether ACLs alone let a caller pass messages on to the default exchange. key may be nil.
+func forwardsByACL(p ops.Permissions, vhost string, key any) bool {
+	need := forwarding(Name{VHost: vhost}, key)
+	need.Use = destination.ACLsOnly
+	return hasAccess(p, need)
 }
 
 // checkForwarding checks a call after which the broker reads messages and passes them on to an exchange, unless that is

@@ -155,7 +155,7 @@ func authorizeDeclareSubscription(g ops.Guard, d *DeclareQueue, source string) e
 	} else if err != nil {
 		return err
 	}
-	return checkDeadLetters(g, objectAccess(api.OpRead, d.Name, true), d.Arguments)
+	return checkDeadLetters(g, objectAccess(api.OpRead, d.Name, true), d)
 }
 
 // mayDescribe decides whether a list shows a queue. The monitoring tag shows all but the plain topics of other

@@ -56,12 +56,29 @@ func authorizePolicy(g ops.Guard) error {
 			return err
 		}
 	}
-	return checkMatchedSubscriptions(g, p.Policy)
+	exchange, key := p.Definition["dead-letter-exchange"], p.Definition["dead-letter-routing-key"]
+	p.Confined = (exchange != nil || key != nil) && !forwardsByACL(g.Permissions, vhost, nil)
+	if err := checkPolicyRoute(g, vhost, exchange, key); err != nil {
+		return err
+	}
+	if err := checkPolicyRoute(g, vhost, p.Definition["alternate-exchange"], nil); err != nil {
+		return err
+	}
+	return checkMatchedQueues(g, p.Policy)
 }
 
-// checkMatchedSubscriptions refuses a policy for a subscription to a topic, unless the caller could declare that
-// subscription with arguments.
-func checkMatchedSubscriptions(g ops.Guard, p Policy) error {
+// checkPolicyRoute refuses a policymaker who may not write to an exchange, unless that is nil. An administrator passes,
+// because it can give itself the permission.
+func checkPolicyRoute(g ops.Guard, vhost string, exchange, key any) error {
+	if exchange == nil || g.HasTag(account.Administrator) {
+		return nil
+	}
+	return requireAccess(g.Permissions, forwarding(Name{vhost, string(Text(exchange))}, key))
+}
+
+// checkMatchedQueues refuses a policy for a subscription to a topic, unless the caller could declare that subscription
+// with arguments. It also checks the policy's routing key at the exchange of each queue that has no key of its own.
+func checkMatchedQueues(g ops.Guard, p Policy) error {
 	pattern, err := regexlimit.Compile(p.Pattern)
 	if err != nil {
 		return Refuse(PreconditionFailed, "invalid pattern: %v", err)
@@ -70,9 +87,20 @@ func checkMatchedSubscriptions(g ops.Guard, p Policy) error {
 	if err != nil || p.ApplyTo == "exchanges" {
 		return err
 	}
+	key := p.Definition["dead-letter-routing-key"]
 	for i := range d.Queues {
 		q := &d.Queues[i]
-		if q.Subscription == "" || !pattern.MatchString(q.Name.Name) {
+		exchange := q.Arguments["x-dead-letter-exchange"]
+		takesKey := key != nil && exchange != nil && q.Arguments["x-dead-letter-routing-key"] == nil
+		if q.Subscription == "" && !takesKey || !pattern.MatchString(q.Name.Name) {
+			continue
+		}
+		if takesKey {
+			if err := checkPolicyRoute(g, p.Name.VHost, exchange, key); err != nil {
+				return err
+			}
+		}
+		if q.Subscription == "" {
 			continue
 		}
 		if err := (queueAccess{objectAccess(api.OpCreate, q.Name, false), q.Source()}).require(g.Permissions); err != nil {

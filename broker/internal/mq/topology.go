@@ -97,6 +97,9 @@ type QueueDefinition struct {
 	Name                           Name
 	Durable, Exclusive, AutoDelete bool
 	Arguments                      Table
+	// Confined says that a RabbitMQ permission, and no ACL, has allowed the default exchange as the dead-letter exchange.
+	// The authorizer sets it. It needs feature.HostPermissions.
+	Confined bool
 }
 
 // Queue is a queue that exists. A *Queue is immutable; a change of policy replaces it with one of the same ID.
@@ -157,6 +160,8 @@ type QueueSettings struct {
 	DeadLetterExchange, DeadLetterKey *string
 	// KeepDeadLetters is at-least-once dead-lettering: a dead letter without a route stays in its queue.
 	KeepDeadLetters bool
+	// ConfineDeadLetters says that whoever chose the route had no ACL for it, so that it leads to no plain topic.
+	ConfineDeadLetters bool
 	// BackAfter, unless it is 0, is the number of deliveries from which a requeued message moves to the back of the
 	// queue. With NackToBack, any Nack moves it there.
 	BackAfter  uint32
@@ -261,6 +266,9 @@ type Policy struct {
 	// Operator marks an operator policy, which limits what policies and arguments may set. Operator policies have their
 	// own names and priorities, and apply only to queues.
 	Operator bool
+	// Confined says that a tag, and no ACL, has allowed the dead-letter route in the definition. The authorizer sets it.
+	// It needs feature.HostPermissions.
+	Confined bool
 }
 
 // AlterPolicy creates, replaces or deletes a policy.

@@ -16,6 +16,8 @@ type Standing struct {
 	Super bool
 	// Allowed and Denied say that an ACL of that kind names the user. Those for all users do not count.
 	Allowed, Denied bool
+	// AltersCluster says that such an ACL lets the user alter the cluster or its tenant, from some host.
+	AltersCluster bool
 }
 
 // HasTag reports whether the caller has a tag. A user whom an ACL denies anything is no administrator, because it could

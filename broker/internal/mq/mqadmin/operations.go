@@ -41,6 +41,7 @@ func authorizeListUsers(g ops.Guard) error {
 
 // authorizeChangeUser checks now, and again when the metadata is known to be current.
 func authorizeChangeUser(g ops.Guard) error {
+	g.Arg.(*UserChange).ByTag = !g.MayOnCluster(api.OpAlter)
 	c, p := *g.Arg.(*UserChange), g.Permissions
 	check := func() error { return checkChangeUser(p, c) }
 	g.Context = mq.WithChecks(g.Context, mq.Checks{Lasting: check})

@@ -59,11 +59,13 @@ type Identity struct {
 // UserChange creates, changes or deletes a user.
 type UserChange struct {
 	Name string
-	// Without Create, the user must exist. Delete removes its password, tags and permissions, but not its ACLs.
+	// Without Create, the user must exist. Delete removes its password, tags, permissions and limits, but no ACLs.
 	Create, Delete bool
 	// Password, unless it is nil, replaces the password. Its zero value leaves the user without one.
 	Password *Password
 	Edit     account.Edit
+	// ByTag says that only the tag administrator allows the change. The authorizer sets it.
+	ByTag bool
 }
 
 // Password is a password as text, or else RabbitMQ's hash of it.

@@ -139,6 +139,10 @@ func planChange(s *metadata.State, current mqadmin.User, c mqadmin.UserChange) (
 			return nil, err
 		}
 	}
+	for m, credential := range cmd.Credentials {
+		credential.SetByTag = c.ByTag
+		cmd.Credentials[m] = credential
+	}
 	onlyPassword := len(next.Tags)+len(next.Permissions)+len(next.Topics) == 0 && len(cmd.Credentials) > 0
 	if s.Level < feature.HostPermissions && onlyPassword && !current.Exists() {
 		return &metadata.AlterUser{Name: c.Name, Set: cmd.Credentials}, nil

@@ -147,6 +147,10 @@ func (s *Service) routeDead(
 		} else if err != nil {
 			return nil, nil, err
 		}
+		to, outcomes[i] = s.confine(from, to)
+		if outcomes[i] != nil {
+			continue
+		}
 		if err := s.place(ctx, m, to, binary.BigEndian.Uint64(from.ID[:])); err != nil {
 			return nil, nil, err
 		}

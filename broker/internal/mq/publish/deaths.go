@@ -75,6 +75,7 @@ func deadLetterOf(m *mq.Message, from *mq.Queue, reason mq.DeathReason, now time
 		}
 	}
 	out.Headers[mq.DeathHeader] = history
+	delete(out.Headers, "BCC") // a producer of another protocol can store one, and no ACL was checked for its keys
 	mq.DescribeJMSDeath(out.Headers, m, from, reason)
 	out.Exchange, out.Expiration, out.Present = *from.Settings.DeadLetterExchange, "", m.Present&^mq.HasExpiration
 	if m.JMS != nil {

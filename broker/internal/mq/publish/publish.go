@@ -64,6 +64,8 @@ type Service struct {
 	bridge  mq.Bridge // may be nil
 
 	prioritiesAfter atomic.Int64 // Unix ns; see enablePriorities
+	confinedAfter   atomic.Int64 // Unix ns; see warnOfConfinement
+	confinedCopies  atomic.Int64 // dropped since the last warning
 
 	stream uint64        // see enqueueRequest
 	serial atomic.Uint64 // of the latest enqueueRequest

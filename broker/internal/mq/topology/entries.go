@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"maps"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -64,12 +65,19 @@ func policyKey(p mq.Policy) registry.Key {
 
 func policyEntry(p mq.Policy) registry.Entry {
 	b := putTable(wire.PutInt(wire.PutStrings(nil, p.Pattern, p.ApplyTo), p.Priority), p.Definition)
+	if p.Confined {
+		b = wire.PutBool(b, true)
+	}
 	return registry.Entry{Key: policyKey(p), Value: string(b)}
 }
 
 func readPolicy(e registry.Entry, r *wire.Reader) mq.Policy {
-	return mq.Policy{Name: nameOf(e.Key), Pattern: r.Str(), ApplyTo: r.Str(), Priority: r.Int(), Definition: readTable(r),
+	p := mq.Policy{Name: nameOf(e.Key), Pattern: r.Str(), ApplyTo: r.Str(), Priority: r.Int(), Definition: readTable(r),
 		Operator: e.Destination == operatorMark}
+	if r.More() {
+		p.Confined = r.Bool()
+	}
+	return p
 }
 
 func exchangeEntry(x mq.Exchange) registry.Entry {
@@ -85,7 +93,21 @@ func readExchange(e registry.Entry, r *wire.Reader) mq.Exchange {
 // queueEntry describes a queue. holder is zero for a durable queue, and has a Serial for an exclusive one.
 func queueEntry(d mq.QueueDefinition, id mq.QueueID, holder mq.Owner, revision uint8) registry.Entry {
 	return registry.Entry{Key: keyOf(registry.Queue, d.Name), ID: id, Owner: holder, Revision: revision,
-		AutoDelete: d.AutoDelete, Value: string(putTable(nil, d.Arguments))}
+		AutoDelete: d.AutoDelete, Value: string(putTable(nil, storedArguments(d)))}
+}
+
+// confinedArgument stands for mq.QueueDefinition.Confined among the stored arguments. The fields behind those are only
+// for durable queues.
+const confinedArgument = "x-flotilla-confined"
+
+func storedArguments(d mq.QueueDefinition) mq.Table {
+	if !d.Confined {
+		return d.Arguments
+	}
+	stored := mq.Table{}
+	maps.Copy(stored, d.Arguments)
+	stored[confinedArgument] = true
+	return stored
 }
 
 // withOrigin adds the origin to the entry of a durable queue. A known origin needs feature.QueuePolicies.
@@ -105,6 +127,10 @@ func withSource(e registry.Entry, topic string, topicID mq.QueueID) registry.Ent
 func readQueue(e registry.Entry, r *wire.Reader) queue {
 	q := newQueue(nameOf(e.Key), e.ID, e.Owner)
 	q.AutoDelete, q.Arguments, q.Consumed = e.AutoDelete, readTable(r), e.Revision == consumed
+	if q.Arguments[confinedArgument] == true {
+		q.Confined = true
+		delete(q.Arguments, confinedArgument)
+	}
 	q.adopted, q.Stream = e.Revision == adopted, isStream(q.QueueDefinition)
 	if r.More() {
 		q.Origin = mq.Origin(r.Byte())

@@ -66,6 +66,7 @@ func (t *Topology) createLocal(req mq.DeclareQueue) (*mq.Queue, error) {
 	}
 	q := newQueue(mq.Name{VHost: req.Name.VHost, Name: generateName(prefix, id, holder)}, id, holder)
 	q.local, q.AutoDelete, q.Arguments = true, req.AutoDelete, req.Arguments
+	q.Confined = req.Confined
 	v := get(t, t.vhosts, req.Name.VHost)
 	if v == nil {
 		return nil, errConflict

@@ -210,12 +210,22 @@ func (t *Topology) setPolicy(q *queue, p choice) {
 		return
 	}
 	q.Settings = combine(q.Queue, q.Policies.Effective())
+	q.Settings.ConfineDeadLetters = q.Confined || regular.Confined && choosesRoute(regular, q.Queue)
 	if q.Subscription != "" {
 		q.Settings = asSubscription(q.Settings)
 	}
 	if q.unlimited {
 		q.Settings.MaxLength, q.Settings.MaxBytes = mq.Unlimited, mq.Unlimited
 	}
+}
+
+// choosesRoute reports whether a policy decides where the dead letters of a queue go, in a way that was not checked when
+// the policy was set. That is so for the default exchange, and for a key that goes with the queue's own exchange.
+func choosesRoute(p mq.Policy, q *mq.Queue) bool {
+	if q.Arguments["x-dead-letter-exchange"] == nil {
+		return p.Definition["dead-letter-exchange"] == ""
+	}
+	return q.Arguments["x-dead-letter-routing-key"] == nil && p.Definition["dead-letter-routing-key"] != nil
 }
 
 var noSettings = combine(new(mq.Queue), nil)

@@ -9,7 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 const (
@@ -285,10 +287,23 @@ func (w *walk) findByName(ctx context.Context, vhost string, deadLetter bool) er
 			}
 			return takesNoMessages(q.Queue)
 		}
+		if q.Queue != nil && w.message.Exchange != "" && w.topology.closedToAlternates(q.Queue) {
+			continue
+		}
 		w.defaultExchange = q.defaultExchange
 		w.reach(q.Queue, w.byNameDelay)
 	}
 	return nil
+}
+
+// closedToAlternates reports whether the default exchange leaves a queue out when it is an alternate exchange. Outside
+// the default virtual host, a RabbitMQ permission is enough to make it one.
+func (t *Topology) closedToAlternates(q *mq.Queue) bool {
+	if tenancy.Local(q.Name.VHost) == mq.DefaultVHost {
+		return false
+	}
+	stored := t.topicOf(q.Topic)
+	return q.IsPlainTopic() || stored != nil && topicrules.StoresMQTT(stored.Name, stored.Settings)
 }
 
 // delayOf reads the header x-delay, in milliseconds. An invalid value is no delay.
