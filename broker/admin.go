@@ -5,6 +5,8 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/admin"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
 // openAdmin connects the administrative API to the other parts.
@@ -19,8 +21,17 @@ func (b *Broker) openAdmin(context.Context) error {
 		MaxMessageBytes: c.Memory.MaxMessageBytes, SuperUsers: c.SuperUsers, Guarded: b.guarded(),
 		Identity: b.identity, Gate: b.gate, Metrics: b.metrics, RecentLog: c.RecentLog,
 		View: b.view, Answers: b.answers, Clients: b.clients, LocalProblems: b.onProblems,
+		DeleteUserLimits: b.deleteUserLimits,
 	})
 	return nil
+}
+
+func (b *Broker) deleteUserLimits(ctx context.Context, user string) error {
+	limits, started := ops.Find[mq.UserLimits](b)
+	if !started {
+		return api.Errorf(api.CodeControllerNotAvailable, "the broker is still starting")
+	}
+	return limits.DeleteUserLimits(ctx, user)
 }
 
 // DescribeSubscription implements api.Queues.

@@ -29,7 +29,7 @@ const (
 	scramIterations = 8192
 )
 
-// ListUsers lists those who may log in with a password, by name.
+// ListUsers lists the users by name. One without mechanisms has RabbitMQ tags or permissions, but no password.
 func (a *Admin) ListUsers(ctx context.Context) ([]User, error) {
 	r, err := admin(ctx, a, "ListUsers", &pb.ListUsersRequest{},
 		func(cn *conn, ctx context.Context, q *pb.ListUsersRequest) (*pb.ListUsersResponse, error) {
@@ -98,22 +98,26 @@ func mac(newHash func() hash.Hash, key []byte, text string) []byte {
 	return m.Sum(nil)
 }
 
-// DeleteUser takes all credentials from a user. CodeUnknownUser.
+// DeleteUser deletes a user with its credentials and its RabbitMQ tags, permissions and limits. CodeUnknownUser, after
+// the limits for that name are deleted.
 func (a *Admin) DeleteUser(ctx context.Context, name string) error {
 	users, err := a.ListUsers(ctx)
 	if err != nil {
 		return err
 	}
-	q := &pb.AlterUserRequest{Name: name}
+	q := &pb.AlterUserRequest{Name: name, Delete: true}
 	for _, u := range users {
 		if u.Name == name {
 			q.Remove = u.Mechanisms
 		}
 	}
-	if len(q.Remove) == 0 {
+	err = a.alterUser(ctx, q)
+	// A broker that does not know Delete refuses a request without mechanisms.
+	refused := errors.Is(err, CodeInvalidRequest) || errors.Is(err, CodeUnacceptableCredential)
+	if errors.Is(err, CodeUnknownUser) || refused && len(q.Remove) == 0 {
 		return &Error{Op: "DeleteUser", Code: CodeUnknownUser, Message: "there is no user " + name, Partition: -1}
 	}
-	return a.alterUser(ctx, q)
+	return err
 }
 
 func (a *Admin) alterUser(ctx context.Context, q *pb.AlterUserRequest) error {

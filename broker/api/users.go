@@ -22,12 +22,12 @@ const (
 type Users interface {
 	// DescribeUsers tells of the users named, or of all if names is nil. Those that are not there are left out.
 	DescribeUsers(ctx context.Context, names []string) ([]User, error)
-	// AlterUser creates a user with its first credential, and deletes it with its last. CodeUnknownUser,
-	// CodeUnacceptableCredential.
+	// AlterUser creates a user with its first credential, and deletes it with its last. A deletion includes the user's
+	// RabbitMQ tags, permissions and limits. CodeUnknownUser, CodeUnacceptableCredential.
 	AlterUser(ctx context.Context, req AlterUserRequest) error
 }
 
-// User is somebody who may log in with a password.
+// User is somebody who may log in with a password, or who has RabbitMQ tags or permissions without one.
 type User struct {
 	Name string
 	// Iterations are by mechanism, for each that the user has a credential for.
@@ -39,6 +39,8 @@ type AlterUserRequest struct {
 	Name   string
 	Set    []NewCredential
 	Remove []Mechanism
+	// Delete deletes the user, even if it has no credentials. Remove is then ignored, and Set must be empty.
+	Delete bool
 }
 
 // NewCredential is made from a password by whoever knows that: SaltedPassword is Hi(password, Salt, Iterations) of

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy/tenantstore"
 	"github.com/flotilla-log/flotilla/broker/internal/testkit/inspect"
+	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 
 const everything = `{"configure":".*","write":".*","read":".*"}`
@@ -116,6 +118,7 @@ func TestUsersOfRabbitMQ(t *testing.T) {
 		{"passwords", passwordsAreKept}, {"definitions", definitionsHaveUsers}, {"tenants", tenantsKeepTheirUsers},
 		{"later topics", deadLettersAvoidLaterTopics}, {"waiting dead letters", confinedDeadLettersWait},
 		{"policy routes", policiesNeedTheirRoutes}, {"promotion", promotionsVoidPasswordsOfAdministrators},
+		{"no password", usersWithoutPasswordsAreManaged},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.run(manager{T: t, broker: b, config: b.root}) })
 	}
@@ -255,10 +258,35 @@ func deletionsRemovePermissions(root manager) {
 	root.want("GET users/leaver/permissions", "", 200, `"/"`, "!brief")
 	root.want("GET users/leaver/topic-permissions", "", 200, "[]")
 
+	root.want("PUT user-limits/leaver/max-channels", `{"value":1}`, 204)
 	must(root.T, root.broker.AlterUser(root.Context(),
 		api.AlterUserRequest{Name: "leaver", Remove: []api.Mechanism{api.ScramSHA256, api.ScramSHA512}}))
 	root.want("GET users/leaver", "", 404)
+	root.want("GET user-limits", "", 200, "!leaver")
 	root.add("leaver", "").connects("/", amqp091.NotAllowed)
+}
+
+func usersWithoutPasswordsAreManaged(root manager) {
+	root.want("PUT users/keyless", `{"password_hash":"","tags":"administrator","limits":{"max-connections":1}}`, 201)
+	root.want("PUT permissions/%2F/keyless", everything, 201)
+	root.want("GET user-limits", "", 200, "keyless")
+	security := pb.NewSecurityClient(root.broker.rootConn)
+	list, err := security.ListUsers(root.Context(), &pb.ListUsersRequest{})
+	must(root.T, err)
+	if !slices.ContainsFunc(list.GetUsers(), func(u *pb.User) bool { return u.GetName() == "keyless" }) {
+		root.Errorf("the user is not in %v", list)
+	}
+	must(root.T, errorOf(security.AlterUser(root.Context(), &pb.AlterUserRequest{Name: "keyless", Delete: true})))
+	root.want("GET users/keyless", "", 404)
+	root.want("GET user-limits", "", 200, "!keyless")
+	root.add("keyless", "").connects("/", amqp091.NotAllowed)
+
+	root.want("PUT user-limits/unknown/max-channels", `{"value":1}`, 204)
+	err = root.broker.AlterUser(root.Context(), api.AlterUserRequest{Name: "unknown", Delete: true})
+	if api.CodeOf(err) != api.CodeUnknownUser {
+		root.Errorf("deleting an unknown user: %v", err)
+	}
+	root.want("GET user-limits", "", 200, "!unknown")
 }
 
 func passwordsAreKept(root manager) {

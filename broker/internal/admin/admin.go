@@ -63,6 +63,8 @@ type Config struct {
 	Answers func(api.BrokerID) bool
 	// Clients lists this broker's connections.
 	Clients func() []server.ClientInfo
+	// DeleteUserLimits deletes the RabbitMQ limits of a user, which are not in the metadata.
+	DeleteUserLimits func(ctx context.Context, user string) error
 	// LocalProblems lists what is wrong with this broker, for a caller that has the given incarnation on record.
 	LocalProblems func(ctx context.Context, incarnation string) ([]api.PartitionProblem, error)
 }

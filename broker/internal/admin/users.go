@@ -2,11 +2,14 @@ package admin
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/auth"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/account"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
@@ -27,8 +30,15 @@ func (ad *Admin) Credential(user string, m api.Mechanism) (auth.Credential, bool
 // DescribeUsers implements api.Users.
 func (ad *Admin) DescribeUsers(ctx context.Context, names []string) ([]api.User, error) {
 	ad.route.Sync(ctx)
+	s := ad.node.Latest()
 	var out []api.User
-	for name, u := range ad.node.Latest().Users {
+	for _, o := range s.Catalog.Of(catalog.Cluster()) {
+		passwordless := o.Kind == account.Kind.Name && s.Users[o.Name] == nil
+		if passwordless && (names == nil || slices.Contains(names, o.Name)) {
+			out = append(out, api.User{Name: o.Name, Iterations: map[api.Mechanism]int{}})
+		}
+	}
+	for name, u := range s.Users {
 		if names != nil && !slices.Contains(names, name) {
 			continue
 		}
@@ -44,11 +54,44 @@ func (ad *Admin) DescribeUsers(ctx context.Context, names []string) ([]api.User,
 
 // AlterUser implements api.Users.
 func (ad *Admin) AlterUser(ctx context.Context, req api.AlterUserRequest) error {
+	if req.Delete && len(req.Set) > 0 {
+		return api.Errorf(api.CodeInvalidRequest, "user %q cannot both be deleted and get a password", req.Name)
+	}
+	if req.Delete {
+		return ad.deleteUser(ctx, req.Name)
+	}
 	set, err := StoredCredentials(req.Name, req.Set)
 	if err != nil {
 		return err
 	}
-	return ad.route.Change(ctx, &metadata.AlterUser{Name: req.Name, Set: set, Remove: req.Remove})
+	err = ad.route.Change(ctx, &metadata.AlterUser{Name: req.Name, Set: set, Remove: req.Remove})
+	if err != nil || len(set) > 0 || ad.node.Latest().Users[req.Name] != nil {
+		return err
+	}
+	return ad.cfg.DeleteUserLimits(ctx, req.Name)
+}
+
+// deleteUser changes the metadata first, so that revoking access does not depend on the routing registry. After a
+// failure in between, a repeated call deletes the limits and reports CodeUnknownUser.
+func (ad *Admin) deleteUser(ctx context.Context, name string) error {
+	err := ad.route.ChangeWith(ctx, func(s *metadata.State) (metadata.Command, error) {
+		if u := s.Users[name]; u != nil {
+			return &metadata.AlterUser{Name: name, Remove: slices.Sorted(maps.Keys(u.Credentials))}, nil
+		}
+		version := account.Kind.Version(s.Catalog.Of(catalog.Cluster()), name)
+		if version == 0 {
+			return nil, api.Errorf(api.CodeUnknownUser, "there is no user %q", name)
+		}
+		return &metadata.AlterAccount{Name: name, Version: version, SetCredentials: true,
+			CountMax: account.Kind.CountMax}, nil
+	})
+	if err != nil && api.CodeOf(err) != api.CodeUnknownUser {
+		return err
+	}
+	if err := ad.cfg.DeleteUserLimits(ctx, name); err != nil {
+		return err
+	}
+	return err
 }
 
 // StoredCredentials derives what the metadata keeps of a user's new credentials.

@@ -1,6 +1,7 @@
 package mq
 
 import (
+	"context"
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -63,6 +64,12 @@ func (p *Parameter) Translate(t *tenancy.Translator) { p.Name.Translate(t) }
 type AlterParameter struct {
 	Parameter
 	Delete bool
+}
+
+// UserLimits is for the part of the broker that deletes users. It checks no ACLs.
+type UserLimits interface {
+	// DeleteUserLimits deletes all limits of a user, given by its stored name. It succeeds if there are none.
+	DeleteUserLimits(ctx context.Context, user string) error
 }
 
 // OpAlterParameter is the entry of Topology.AlterParameter.

@@ -52,7 +52,11 @@ func auditUser(c *Call) Event {
 	for i := range req.Set {
 		set[i] = req.Set[i].Mechanism
 	}
-	return Event{On: On("user", req.Name), Details: Details{"set": set, "removed": req.Remove}}
+	details := Details{"set": set, "removed": req.Remove}
+	if req.Delete {
+		details["delete"] = true
+	}
+	return Event{On: On("user", req.Name), Details: details}
 }
 
 func confineFilters(g Guard) { g.Context = tenancy.WithKey(g.Context, g.Tenant()) }

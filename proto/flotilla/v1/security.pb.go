@@ -159,7 +159,9 @@ type AlterUserRequest struct {
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Set   []*Credential          `protobuf:"bytes,2,rep,name=set,proto3" json:"set,omitempty"`
 	// Mechanisms.
-	Remove        []string `protobuf:"bytes,3,rep,name=remove,proto3" json:"remove,omitempty"`
+	Remove []string `protobuf:"bytes,3,rep,name=remove,proto3" json:"remove,omitempty"`
+	// Deletes the user, even if it has no password. Earlier releases ignore this, so also list its mechanisms in remove.
+	Delete        bool `protobuf:"varint,4,opt,name=delete,proto3" json:"delete,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -213,6 +215,13 @@ func (x *AlterUserRequest) GetRemove() []string {
 		return x.Remove
 	}
 	return nil
+}
+
+func (x *AlterUserRequest) GetDelete() bool {
+	if x != nil {
+		return x.Delete
+	}
+	return false
 }
 
 // Credential is made from a password by the client: brokers never get the password (RFC 5802).
@@ -984,11 +993,12 @@ const file_flotilla_v1_security_proto_rawDesc = "" +
 	"iterations\x1a=\n" +
 	"\x0fIterationsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x05R\x05value:\x028\x01\"i\n" +
+	"\x05value\x18\x02 \x01(\x05R\x05value:\x028\x01\"\x81\x01\n" +
 	"\x10AlterUserRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12)\n" +
 	"\x03set\x18\x02 \x03(\v2\x17.flotilla.v1.CredentialR\x03set\x12\x16\n" +
-	"\x06remove\x18\x03 \x03(\tR\x06remove\"\x87\x01\n" +
+	"\x06remove\x18\x03 \x03(\tR\x06remove\x12\x16\n" +
+	"\x06delete\x18\x04 \x01(\bR\x06delete\"\x87\x01\n" +
 	"\n" +
 	"Credential\x12\x1c\n" +
 	"\tmechanism\x18\x01 \x01(\tR\tmechanism\x12\x1e\n" +

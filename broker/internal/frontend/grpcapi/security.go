@@ -29,7 +29,7 @@ func (s *securityService) ListUsers(ctx context.Context, _ *pb.ListUsersRequest)
 }
 
 func (s *securityService) AlterUser(ctx context.Context, req *pb.AlterUserRequest) (*pb.AlterUserResponse, error) {
-	r := api.AlterUserRequest{Name: req.GetName(), Set: fromCredentials(req.GetSet())}
+	r := api.AlterUserRequest{Name: req.GetName(), Set: fromCredentials(req.GetSet()), Delete: req.GetDelete()}
 	for _, m := range req.GetRemove() {
 		r.Remove = append(r.Remove, api.Mechanism(m))
 	}

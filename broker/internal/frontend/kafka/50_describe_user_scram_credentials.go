@@ -28,6 +28,7 @@ func (s *service) describeUsers(ctx context.Context, _ *request, req *kmsg.Descr
 		resp.ErrorCode, resp.ErrorMessage = codeOf(err, admin), messageOf(err)
 		return resp
 	}
+	users = slices.DeleteFunc(users, func(u api.User) bool { return len(u.Iterations) == 0 }) // Kafka has no such users
 	if names == nil {
 		for _, u := range users {
 			names = append(names, u.Name)

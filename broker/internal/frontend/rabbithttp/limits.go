@@ -41,16 +41,6 @@ func (q *request) withLimits(users []object) ([]object, error) {
 	return users, err
 }
 
-func (q *request) deleteUserLimits(users ...string) error {
-	d, err := q.Topology(q.ctx, mq.DefaultVHost)
-	for _, p := range d.Parameters {
-		if err == nil && p.Component == mq.UserLimit && slices.Contains(users, p.User) {
-			err = q.DeleteParameter(q.ctx, p)
-		}
-	}
-	return err
-}
-
 // limit returns the limit of a virtual host or a user that the path names, without its value.
 func (q *request) limit() mq.Parameter {
 	if user := q.PathValue("user"); user != "" {

@@ -159,10 +159,7 @@ func stored(created bool, err error) (any, error) {
 }
 
 func deleteUser(q *request) (any, error) {
-	if err := q.removeUser(q.PathValue("user")); err != nil {
-		return nil, err
-	}
-	return noContent, q.deleteUserLimits(q.PathValue("user"))
+	return noContent, q.removeUser(q.PathValue("user"))
 }
 
 // removeUser succeeds if the user does not exist.
@@ -188,5 +185,5 @@ func deleteUsers(q *request) (any, error) {
 			return nil, err
 		}
 	}
-	return noContent, q.deleteUserLimits(*body.Users...)
+	return noContent, nil
 }

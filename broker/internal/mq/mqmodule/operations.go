@@ -19,6 +19,7 @@ type operations struct {
 	mq.Consuming
 	mq.Committing
 	mq.Metering
+	mq.UserLimits
 	mqadmin.Users
 }
 
@@ -30,7 +31,7 @@ func (m *Module) Operations() any { return m.operations() }
 func (m *Module) operations() *operations {
 	consumers := consuming{m.dispatcher, m.streams, m.topology}
 	return &operations{m.topology, m.topology, m.topology, m.topology, m.publisher, consumers, m.committer,
-		m.topology, users{m.host, m.topology}}
+		m.topology, m.topology, users{m.host, m.topology}}
 }
 
 // CheckDefinition implements mqadmin.Checker.

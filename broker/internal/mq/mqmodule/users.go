@@ -109,6 +109,11 @@ func (u users) ChangeUser(ctx context.Context, c mqadmin.UserChange) (created bo
 		created = !current.Exists()
 		return planChange(s, current, c)
 	})
+	if gone := c.Delete && (err == nil || mq.RefusalOf(err) == mq.NotFound); gone { // any name can have limits
+		if err := u.topology.DeleteUserLimits(ctx, c.Name); err != nil {
+			return false, err
+		}
+	}
 	if err != nil {
 		return false, err
 	}

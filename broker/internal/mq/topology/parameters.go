@@ -110,6 +110,27 @@ func (t *Topology) AlterParameter(ctx context.Context, req mq.AlterParameter) (n
 	})
 }
 
+// DeleteUserLimits implements mq.UserLimits.
+func (t *Topology) DeleteUserLimits(ctx context.Context, user string) error {
+	if !t.registry.Exists() || t.route.Metadata.Latest().Level < feature.HostParameters {
+		return nil
+	}
+	tenant, local := tenancy.Split(user)
+	vhost := tenant.Qualify(mq.DefaultVHost)
+	return t.attempt(ctx, vhost, func(ctx context.Context) error {
+		for _, name := range parameterNames[mq.UserLimit] {
+			p := mq.Parameter{Component: mq.UserLimit, Name: mq.Name{VHost: vhost, Name: name}, User: local}
+			if t.parameter(p) == "" {
+				continue
+			}
+			if err := t.submit(ctx, registry.Delete, parameterEntry(p)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
 // parameter returns the value that a parameter has in the copy, or "".
 func (t *Topology) parameter(p mq.Parameter) string {
 	return get(t, t.parameters, parameterEntry(p).Key)

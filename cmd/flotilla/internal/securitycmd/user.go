@@ -1,6 +1,7 @@
 package securitycmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,12 +43,12 @@ func userListCommand(a *cli.App) *cobra.Command {
 				}
 				users := []userJSON{}
 				for _, u := range list {
-					users = append(users, userJSON(u))
+					users = append(users, userJSON{u.Name, append([]string{}, u.Mechanisms...)})
 				}
 				return a.Emit(users, func(w io.Writer) {
 					t := cli.NewTable("USER", "MECHANISMS")
 					for _, u := range users {
-						t.Row(u.Name, strings.Join(u.Mechanisms, ","))
+						t.Row(u.Name, cmp.Or(strings.Join(u.Mechanisms, ","), "-"))
 					}
 					t.Write(w)
 				})

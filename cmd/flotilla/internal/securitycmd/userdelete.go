@@ -18,6 +18,7 @@ func userDeleteCommand(a *cli.App) *cobra.Command {
 		Use:   "delete NAME",
 		Short: "Delete a user",
 		Long: `Delete a user. Its sessions end within two seconds, and the push subscriptions that it owns are paused.
+Its RabbitMQ tags, permissions and limits are deleted too, even if it has no password.
 
 The ACLs of User:NAME are kept, with a warning. They apply to a certificate, a token or a new user with that name.
 --remove-acls removes them, both allow and deny entries. It also works if the user is already deleted.`,
