@@ -9,6 +9,7 @@ import (
 	"github.com/rabbitmq/amqp091-go"
 
 	"github.com/flotilla-log/flotilla/broker"
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
@@ -132,4 +133,18 @@ func TestParametersWaitForTheFeatureLevel(t *testing.T) {
 	}
 	m.want("DELETE vhost-limits/old/max-queues", "", 204)
 	m.want("GET feature-flags?columns=name,state", "", 200, `{"name":"user_limits","state":"disabled"}`)
+
+	for range 2 { // the second import finds its own user and ACLs
+		m.want("POST definitions", `{"users":[{"name":"app","password":"x","tags":"management"}],
+			"permissions":[{"user":"app","vhost":"old","configure":"","write":"","read":".*"}],
+			"topic_permissions":[{"user":"other","vhost":"old","exchange":"amq.topic","write":"","read":""}]}`,
+			200, `"acl":1`, "topic permission", "!user tags")
+	}
+	acls, err := c.Broker(1).DescribeACLs(t.Context(),
+		api.ACLFilter{Type: api.ResourceAny, Pattern: api.PatternAny, Operation: api.OpAny, Permission: api.PermissionAny})
+	want := api.ACL{Type: api.ResourceTopic, Name: "vhost.old.", Pattern: api.PatternPrefixed, Principal: "User:app",
+		Host: "*", Operation: api.OpRead, Permission: api.Allow}
+	if err != nil || len(acls) != 1 || acls[0] != want {
+		t.Errorf("the import has created %+v, %v", acls, err)
+	}
 }

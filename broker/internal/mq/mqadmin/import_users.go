@@ -2,6 +2,7 @@ package mqadmin
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/internal/ops/account"
 	"github.com/flotilla-log/flotilla/proto/feature"
@@ -11,7 +12,8 @@ const (
 	kindTags, kindTopicPermission = "user tags", "topic permission"
 
 	// localGuest is the user whose password is well known.
-	localGuest = "guest"
+	localGuest   = "guest"
+	guestRefusal = "RabbitMQ admits guest only from localhost, and Flotilla would admit it from everywhere"
 )
 
 // importedUser is all that a file has for one user. record is nil if the file has only permissions.
@@ -23,7 +25,8 @@ type importedUser struct {
 
 // importUsers writes each user in one step, so that no permission applies without the topic permissions that narrow it.
 func (im *importer) importUsers(f *File) error {
-	for _, u := range im.collectUsers(f) {
+	upgraded := im.Broker.Metadata([]string{}).Level >= feature.HostPermissions
+	for _, u := range im.collectUsers(f, upgraded) {
 		err := im.importUser(u)
 		if interrupts(err) || im.ctx.Err() != nil {
 			return cmp.Or(err, im.ctx.Err())
@@ -35,7 +38,10 @@ func (im *importer) importUsers(f *File) error {
 		im.count(kindPermission, len(u.edit.Grant))
 		im.count(kindTopicPermission, len(u.edit.GrantTopics))
 	}
-	return nil
+	if upgraded {
+		return nil
+	}
+	return im.importAsACLs(f)
 }
 
 func (im *importer) count(kind string, n int) {
@@ -56,9 +62,9 @@ func (im *importer) omitUser(u *importedUser, reason error) {
 	}
 }
 
-// collectUsers groups the sections of a file by user, and reports what cannot be imported.
-func (im *importer) collectUsers(f *File) (users []*importedUser) {
-	upgraded := im.Broker.Metadata([]string{}).Level >= feature.HostPermissions
+// collectUsers groups the sections of a file by user, and reports what cannot be imported. Unless the cluster is
+// upgraded, it leaves the permissions to importAsACLs.
+func (im *importer) collectUsers(f *File, upgraded bool) (users []*importedUser) {
 	byName := map[string]*importedUser{}
 	of := func(name string) *importedUser {
 		if byName[name] == nil {
@@ -85,12 +91,13 @@ func (im *importer) collectUsers(f *File) (users []*importedUser) {
 			continue
 		}
 		u.record = &f.Users[i]
-		if len(r.Tags) > 0 && admits(id{kindTags, "", r.Name}) {
+		implied := !upgraded && !slices.ContainsFunc(r.Tags, isBeyondManagement) // any user may then use the API
+		if len(r.Tags) > 0 && !implied && admits(id{kindTags, "", r.Name}) {
 			u.edit.Tags = new([]string(r.Tags))
 		}
 	}
 	for _, p := range f.Permissions {
-		if o := (id{kindPermission, p.VHost, p.User}); admits(o) {
+		if o := (id{kindPermission, p.VHost, p.User}); upgraded && admits(o) {
 			im.dropUnsupported(o, &p.Configure, &p.Write, &p.Read)
 			of(p.User).edit.Grant = append(of(p.User).edit.Grant, p.Permission)
 		}
@@ -104,6 +111,8 @@ func (im *importer) collectUsers(f *File) (users []*importedUser) {
 	return users
 }
 
+func isBeyondManagement(tag string) bool { return account.Tag(tag) != account.Management }
+
 // dropUnsupported empties the expressions that cannot be used. To leave out a topic permission would allow all keys.
 func (im *importer) dropUnsupported(o id, expressions ...*string) {
 	for _, e := range expressions {
@@ -116,7 +125,7 @@ func (im *importer) dropUnsupported(o id, expressions ...*string) {
 
 func (im *importer) importUser(u *importedUser) error {
 	if u.name == localGuest {
-		return invalid("RabbitMQ admits guest only from localhost, and Flotilla would admit it from everywhere")
+		return invalid(guestRefusal)
 	}
 	existing, err := im.User(im.ctx, u.name)
 	if err != nil {

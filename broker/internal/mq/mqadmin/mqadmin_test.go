@@ -66,6 +66,9 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
+		for _, p := range file.Permissions {
+			patternsOf(p.Read)
+		}
 		for _, q := range file.Queues {
 			var back Table
 			if json.Unmarshal([]byte(q.Arguments.String()), &back) == nil && !reflect.DeepEqual(back, q.Arguments) {

@@ -77,13 +77,15 @@ func (c *UserChange) Translate(t *tenancy.Translator) { t.Name(&c.Name) }
 // reservedNames stand for other users in ACLs.
 var reservedNames = []string{"*", api.Anonymous.Name}
 
+const reservedNameRefusal = "this name stands for other users in ACLs"
+
 // Check validates a change of a user that has an account, which may be empty. CodeInvalidRequest.
 func (c UserChange) Check(current account.Account) error {
 	if c.Delete {
 		return nil
 	}
 	if slices.Contains(reservedNames, tenancy.Local(c.Name)) {
-		return invalid("this name stands for other users in ACLs")
+		return invalid(reservedNameRefusal)
 	}
 	next := current.With(c.Edit)
 	if err := next.Check(); err != nil {
