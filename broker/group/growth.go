@@ -7,8 +7,10 @@ import (
 )
 
 // newGroupGrowth estimates the heap of a group that an event creates. It is 0 if the event leaves no group.
-func newGroupGrowth(ev Event) int64 {
+// log is that of the group's tenant, or nil.
+func newGroupGrowth(ev Event, log *offsetsLog) int64 {
 	g := newGroup(ev.groupID())
+	g.log = log
 	n := g.growth(ev)
 	if n <= 0 {
 		return 0
@@ -137,6 +139,9 @@ func (g *group) offsetsGrowth(offsets []api.OffsetCommit) (n int64) {
 			continue
 		}
 		n += offsetBytes + offsetExtra
+		if g.log != nil {
+			n += logKeyBytes
+		}
 		if g.offsets[o.Topic] == nil && o.Topic != lastNew {
 			n += topicBytes + topicExtra + int64(len(o.Topic))
 			lastNew = o.Topic

@@ -72,7 +72,7 @@ func (t *term) reserve(ctx context.Context, ev Event) (release func(), err error
 		if g != nil {
 			need = g.growth(ev)
 		} else if creates(ev) {
-			need = newGroupGrowth(ev)
+			need = newGroupGrowth(ev, t.machine.logs.of(ev.groupID()))
 		}
 	})
 	return t.ledger.Reserve(ctx, ev.groupID(), need)

@@ -116,7 +116,7 @@ func TestWorstShapes(t *testing.T) {
 				for i := range 100 {
 					id := fmt.Sprint(i)
 					for _, ev := range events(id) {
-						allowed := newGroupGrowth(ev)
+						allowed := newGroupGrowth(ev, nil)
 						if g := m.groups[id]; g != nil {
 							allowed = g.heap() + max(g.growth(ev), 0)
 						}

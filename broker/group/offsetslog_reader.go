@@ -120,11 +120,14 @@ func (t *term) openLog(ctx context.Context, tenant tenancy.Key) error {
 			"reading %s needs feature level %d and the cluster has %d: upgrade all brokers first", name,
 			feature.OffsetsTopic, level)
 	}
-	usage := t.ledger.Usage()
-	if len(t.machine.logTenants()) >= logsMax || t.machine.newLogBytes(tenant) > max(usage.Limit-usage.Used, 0) {
+	if len(t.machine.logTenants()) >= logsMax {
 		return api.Errorf(api.CodePolicyViolation, "%s: the coordinator has no memory left to serve the topic", name)
 	}
-	_, err := t.propose(ctx, &openLog{tenant, usage.Limit / tombstoneFraction})
+	if !t.ledger.HasRoom(tenant, t.machine.newLogBytes(tenant)) {
+		return api.Errorf(api.CodePolicyViolation,
+			"%s: serving the topic would exceed the tenant's share of the coordinator's memory", name)
+	}
+	_, err := t.propose(ctx, &openLog{tenant, t.ledger.Usage().Limit / tombstoneFraction})
 	return err
 }
 

@@ -301,6 +301,21 @@ func TestOffsetsTopicNeedsRoom(t *testing.T) {
 	})
 }
 
+func TestReservationsIncludeTheOffsetsLog(t *testing.T) {
+	m := NewMachine(nil)
+	applyAt(m, 0, &openLog{tombstoneBytesMax: 1000})
+	first, second := commitOf("g", "t", 0, 1), commitOf("g", "t", 1, 1)
+	if more := newGroupGrowth(first, m.logs.of("g")) - newGroupGrowth(first, nil); more != 2*logKeyBytes {
+		t.Errorf("a log adds %d bytes for a new group with one offset", more)
+	}
+	applyAt(m, 0, first)
+	reserved := m.groups["g"].heap() + m.groups["g"].growth(second)
+	applyAt(m, 0, second)
+	if heap := m.groups["g"].heap(); heap > reserved {
+		t.Errorf("the group takes %d bytes, and %d were reserved", heap, reserved)
+	}
+}
+
 func FuzzOffsetsLogCheckpoint(f *testing.F) {
 	m := NewMachine(nil)
 	applyAt(m, time.Second, &openLog{tombstoneBytesMax: 1000}, commitOf("g", "t", 0, 1), commitOf("h", "t", 0, 1),

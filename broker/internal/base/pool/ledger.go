@@ -134,15 +134,30 @@ func (l *Ledger) exceeded(u user, creates bool) string {
 	}
 	total, tenant := l.held.Total(), l.held.OfTenant(u.tenant)
 	free := max(usable-total, reserve/2-tenant) // a small tenant does not depend on what the others leave
-	tenantShare := (limit - (total - tenant)) / (TenantFactor + 1) * TenantFactor
 	switch {
 	case l.grown[u] > max(UserFactor*free, reserve/8):
 		return "user"
-	case tenant > max(tenantShare, l.inherited.OfTenant(u.tenant))+reserve/2,
+	case tenant > max(l.shareOf(u.tenant), l.inherited.OfTenant(u.tenant))+reserve/2,
 		total > max(limit, l.inherited.Total())+reserve:
 		return "tenant"
 	}
 	return ""
+}
+
+// shareOf returns what a tenant may hold of the room that the others leave.
+func (l *Ledger) shareOf(k tenancy.Key) int64 {
+	others := l.held.Total() - l.held.OfTenant(k)
+	return (l.limit - others) / (TenantFactor + 1) * TenantFactor
+}
+
+// HasRoom reports whether a tenant can add bytes that are spread over its items. They must fit in its share, or in the
+// part of the reserve that its new items get. It reserves nothing.
+func (l *Ledger) HasRoom(k tenancy.Key, bytes int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	total, tenant, reserve := l.held.Total()+bytes, l.held.OfTenant(k)+bytes, l.limit/4
+	inReserve := tenant <= reserve/2 && total <= l.limit+reserve
+	return bytes <= 0 || tenant <= l.shareOf(k) || inReserve
 }
 
 // Crowds reports whether an item belongs to a large holder: its user has grown by an eighth of the limit, or its tenant

@@ -127,3 +127,19 @@ func TestReservationsCountUntilReleased(t *testing.T) {
 		t.Errorf("%+v remains", l)
 	}
 }
+
+func TestRoomForSpreadGrowthIsTheTenantsShare(t *testing.T) {
+	const share = ledgerLimit / (TenantFactor + 1) * TenantFactor
+	l := NewLedger("test", ledgerLimit, 0, nil)
+	l.Inherit(other.Qualify("large"), share-step)
+	if !l.HasRoom(other, step) || l.HasRoom(other, step+1) {
+		t.Error("a tenant's room does not end at its share")
+	}
+	l.Inherit(other.Qualify("large"), ledgerLimit)
+	if !l.HasRoom(tenancy.Default, ledgerLimit/8) || l.HasRoom(tenancy.Default, ledgerLimit/8+1) {
+		t.Error("a small tenant's room in a full pool is not its reserve")
+	}
+	if !l.HasRoom(other, 0) {
+		t.Error("adding nothing is refused")
+	}
+}
