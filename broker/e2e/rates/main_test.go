@@ -38,6 +38,7 @@ func TestRates(t *testing.T) {
 		{"stream", testStream},
 		{"subscription", testSubscription},
 		{"connection", testConnection},
+		{"channel", testChannel},
 		{"leader change", testLeaderChange}, // last, because it stops a broker
 	} {
 		t.Run(test.name, func(t *testing.T) {

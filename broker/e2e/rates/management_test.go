@@ -2,6 +2,7 @@ package rates
 
 import (
 	"fmt"
+	"strings"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
@@ -159,4 +160,30 @@ func testConnection(s suite) {
 	ch := s.channel(2, "alone")
 	s.publish(ch, "", "none", false, 1)
 	s.await("vhosts/alone/connections", "0.recv_oct>0 0.send_oct>0")
+}
+
+func testChannel(s suite) {
+	s.must(s.manage(1, "PUT", "vhosts/metered", nil))
+	const path = "vhosts/metered/channels"
+	ch := s.channel(2, "metered")
+	s.ok(ch.QueueDeclare("q", false, false, false, false, nil))
+	s.await(path, "0.number=1 0.message_stats=<nil>")
+	s.publish(ch, "", "q", false, 3)
+	s.publish(ch, "", "none", true, 1)
+	s.publish(ch, "", "none", false, 2)
+	s.must(s.get(ch, "q", false).Nack(false, true))
+	s.get(ch, "q", true)
+	deliveries := s.consume(ch, "q", false, nil)
+	<-deliveries
+	s.must((<-deliveries).Ack(true))
+	want := counts("publish=6 confirm=6 return_unroutable=1 drop_unroutable=2 get=1 get_no_ack=1 deliver=2 " +
+		"deliver_get=4 redeliver=1 ack=2")
+	s.await(path, strings.ReplaceAll(want, " ", " 0."))
+	s.await(path+"?disable_stats=true", "0.number=1 0.message_stats=<nil>")
+	s.c.Eventually("the rate of the channel", func() error {
+		s.publish(ch, "", "none", false, 1)
+		var list any
+		s.must(s.manage(3, "GET", path, &list))
+		return check(list, "0.message_stats.publish_details.rate>0")
+	})
 }

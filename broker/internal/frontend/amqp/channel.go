@@ -6,10 +6,11 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/rate"
 )
 
-// channelBytes is what a channel is charged, with the names that it remembers.
-const channelBytes = 1 << 10
+// channelBytes is what a channel is charged, with the names that it remembers and its meter.
+const channelBytes = 1<<10 + rate.MeterBytes
 
 // channel is an open channel, or one that waits for the client's close-ok.
 type channel struct {
@@ -26,6 +27,7 @@ type channel struct {
 	unsettled     error     // why a settlement had no effect
 
 	published atomic.Uint64 // the sequence of the last publish
+	meter     rate.Meter    // see mq.ChannelInfo.Rates
 
 	// The reader changes these while it holds conn.mu, and reads them freely.
 	consumers        map[string]*consumer

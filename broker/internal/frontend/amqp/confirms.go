@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/rate"
 )
 
 // outcomesMax is the number of outcomes that a channel collects while the writer is busy.
@@ -20,6 +21,16 @@ type confirms struct {
 	outcomes []outcome // not yet reported
 	// reported counts the others, and highest is their greatest sequence. If the two are equal, there is no gap.
 	reported, highest uint64
+}
+
+// stored counts the outcomes that appendFrames will report with basic.ack.
+func (cs *confirms) stored() (n int) {
+	for _, o := range cs.outcomes {
+		if o.stored {
+			n++
+		}
+	}
+	return n
 }
 
 // appendFrames reports the outcomes. It joins consecutive ones only if all before them have been reported. So no frame
@@ -63,6 +74,7 @@ func (c *conn) pushConfirms() {
 	}
 	frames := make([]byte, 0, 24*len(c.confirming))
 	for _, ch := range c.confirming {
+		ch.meter.Add(rate.Confirmed, ch.confirms.stored())
 		frames = ch.confirms.appendFrames(frames, ch.id)
 	}
 	clear(c.confirming)

@@ -6,6 +6,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/rate"
 )
 
 func (ch *channel) get(r *mq.Reader) error {
@@ -22,6 +23,9 @@ func (ch *channel) get(r *mq.Reader) error {
 	}
 	got, err := invoke(c, mq.OpGetMessage, mq.Consuming.GetMessage,
 		mq.GetMessage{Queue: name, Owner: c.owner, NoAck: noAck})
+	if err == nil && got.Message == nil {
+		ch.meter.Add(rate.GotEmpty, 1)
+	}
 	if err != nil || got.Message == nil {
 		return ch.reply(err, false, ch.method(basicGetEmpty).short(""))
 	}
@@ -35,9 +39,12 @@ func (ch *channel) get(r *mq.Reader) error {
 
 func (ch *channel) sendGot(got mq.Got, noAck bool) {
 	c := ch.conn
+	kind := rate.Got
 	if noAck {
+		kind = rate.GotNoAck
 		ch.settle([]unacked{{token: got.Token, settler: got.Settler, verb: mq.Ack}})
 	}
+	ch.countDelivery(kind, &got.Delivery)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if ch.lastTag++; !noAck {

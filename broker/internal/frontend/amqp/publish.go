@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/rate"
 )
 
 // incoming is a message from its basic.publish until it is passed to the broker.
@@ -97,6 +98,7 @@ func (ch *channel) receiveBody(part []byte) error {
 	if m.Body = append(m.Body, part...); size < in.bodySize {
 		return nil
 	}
+	ch.meter.Add(rate.Published, 1)
 	if ch.incoming = (incoming{}); ch.tx != nil {
 		ch.conn.locked(func() { ch.tx.publishes = append(ch.tx.publishes, in) })
 		return nil
@@ -120,9 +122,12 @@ func (ch *channel) publish(in incoming) error {
 	case err == nil && queues > 0:
 		return nil
 	case err == nil && in.mandatory:
+		ch.meter.Add(rate.Returned, 1)
 		returned := ch.method(basicReturn).uint16(noRoute.number).short(noRoute.name).short(m.Exchange).short(m.RoutingKey)
 		c.sendContent(returned, ch.id, mq.Delivery{Message: withoutBCC(m), Size: int(in.held)})
-	case err != nil && mq.RefusalOf(err) != mq.Full && !api.CodeOf(err).Retriable():
+	case err == nil:
+		ch.meter.Add(rate.Dropped, 1)
+	case mq.RefusalOf(err) != mq.Full && !api.CodeOf(err).Retriable():
 		c.unstored.Add(-1)
 		return err
 	}

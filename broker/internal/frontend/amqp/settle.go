@@ -2,6 +2,7 @@ package amqp
 
 import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/rate"
 )
 
 // settlements joins consecutive settlements with the same settler and verb into one call.
@@ -54,6 +55,9 @@ func (ch *channel) acknowledge(m method, r *mq.Reader) error {
 		c.locked(func() { ch.tx.settled = append(ch.tx.settled, c.taken...) })
 	default:
 		ch.settle(c.taken)
+	}
+	if verb == mq.Ack {
+		ch.meter.Add(rate.Acknowledged, len(c.taken))
 	}
 	c.taken = reuse(c.taken)
 	return nil

@@ -67,9 +67,12 @@ func (w *writer) deliver(o *output) {
 		}
 		return
 	}
+	kind := rate.Delivered
 	if k.noAck {
+		kind = rate.DeliveredNoAck
 		w.settling.add(k.channel, k.source, mq.Ack, o.Token)
 	}
+	k.channel.countDelivery(kind, &o.Delivery)
 	w.buf = beginMethod(w.buf, o.channel, basicDeliver).short(k.tag).uint64(o.tag).bit(o.Count > 1).
 		short(m.Exchange).short(m.RoutingKey).end()
 	w.content(o)

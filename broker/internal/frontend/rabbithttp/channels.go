@@ -8,7 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq/mqadmin"
 )
 
-// channelsMax bounds the channels in one list, which takes about 2 KiB for each.
+// channelsMax bounds the channels in one list, which takes 2 to 8 KiB for each.
 const channelsMax = 100_000
 
 func channelName(c mq.ConnectionInfo, number uint16) string {
@@ -18,12 +18,14 @@ func channelName(c mq.ConnectionInfo, number uint16) string {
 func channelJSON(c mq.ConnectionInfo, ch mq.ChannelInfo) object {
 	connection := object{"name": mqadmin.ConnectionName(c)}
 	connection["peer_host"], connection["peer_port"] = splitAddr(c.Peer)
-	return object{"name": channelName(c, ch.Number), "number": int(ch.Number), "vhost": c.VHost, "user": c.User,
+	o := object{"name": channelName(c, ch.Number), "number": int(ch.Number), "vhost": c.VHost, "user": c.User,
 		"node": nodeName(c.Owner.Broker), "connection_details": connection, "state": "running",
 		"confirm": ch.Confirms, "transactional": ch.Transactional, "consumer_count": ch.Consumers,
 		"prefetch_count": ch.Prefetch, "global_prefetch_count": ch.GlobalPrefetch,
 		"messages_unacknowledged": ch.Unacknowledged, "messages_unconfirmed": ch.Unconfirmed,
 		"messages_uncommitted": ch.Uncommitted, "acks_uncommitted": ch.UncommittedAcks}
+	setMessageStats(o, messageStats(ch.Rates, publishCounters, deliveryCounters))
+	return o
 }
 
 // channels lists those of the virtual host or the connection in the path.

@@ -183,4 +183,5 @@ func channelFields(f *calls.Fields, c *mq.ChannelInfo) {
 	} {
 		calls.Int(f, n)
 	}
+	calls.Readings(f, &c.Rates)
 }
