@@ -140,8 +140,8 @@ func TestParametersWaitForTheFeatureLevel(t *testing.T) {
 			"topic_permissions":[{"user":"other","vhost":"old","exchange":"amq.topic","write":"","read":""}]}`,
 			200, `"acl":1`, "topic permission", "!user tags")
 	}
-	acls, err := c.Broker(1).DescribeACLs(t.Context(),
-		api.ACLFilter{Type: api.ResourceAny, Pattern: api.PatternAny, Operation: api.OpAny, Permission: api.PermissionAny})
+	acls, err := c.Broker(1).DescribeACLs(t.Context(), api.ACLFilter{Type: api.ResourceAny, Pattern: api.PatternAny,
+		Operation: api.OpAny, Permission: api.PermissionAny})
 	want := api.ACL{Type: api.ResourceTopic, Name: "vhost.old.", Pattern: api.PatternPrefixed, Principal: "User:app",
 		Host: "*", Operation: api.OpRead, Permission: api.Allow}
 	if err != nil || len(acls) != 1 || acls[0] != want {

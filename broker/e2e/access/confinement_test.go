@@ -48,6 +48,12 @@ func (m manager) wantFirst(ch *amqp091.Channel, queue string, arguments amqp091.
 	}
 }
 
+func (m manager) allow(user string, operation api.Operation, kind api.ResourceType, name string) {
+	must(m.T, errors.Join(m.broker.CreateACLs(m.Context(), []api.ACL{{Type: kind, Name: name,
+		Pattern: api.PatternLiteral, Principal: "User:" + user, Host: "*", Operation: operation,
+		Permission: api.Allow}})...))
+}
+
 func (m manager) createTopic(name string) {
 	must(m.T, errorOf(m.broker.CreateTopic(m.Context(), api.CreateTopicRequest{Name: name, Partitions: 1})))
 }
@@ -111,10 +117,8 @@ func confinedDeadLettersWait(root manager) {
 func policiesNeedTheirRoutes(root manager) {
 	policy := func(definition string) string { return `{"pattern":"^steered$","definition":{` + definition + `}}` }
 	owner := root.add("helmsman", "")
-	must(root.T, errors.Join(root.broker.CreateACLs(root.Context(), []api.ACL{{Type: api.ResourceTopic, Name: "*",
-		Pattern: api.PatternLiteral, Principal: "User:helmsman", Host: "*", Operation: api.OpRead, Permission: api.Allow},
-		{Type: api.ResourceTopic, Name: "*", Pattern: api.PatternLiteral, Principal: "User:helmsman", Host: "*",
-			Operation: api.OpWrite, Permission: api.Allow}})...))
+	root.allow("helmsman", api.OpRead, api.ResourceTopic, "*")
+	root.allow("helmsman", api.OpWrite, api.ResourceTopic, "*")
 	root.want("PUT permissions/%2F/helmsman", everything, 201)
 	ch := owner.confirmingChannel("/")
 	root.declareFull(ch, "steered", amqp091.Table{"x-dead-letter-exchange": ""})
@@ -140,9 +144,7 @@ func promotionsVoidPasswordsOfAdministrators(root manager) {
 	protege := root.add("sponsor", "administrator").add("protege", "management")
 	root.acl("protege", api.Allow, api.OpRead, "unrelated")
 	protege.want("GET whoami", "", 200)
-	must(root.T, errors.Join(root.broker.CreateACLs(root.Context(), []api.ACL{{Type: api.ResourceCluster,
-		Name: api.ClusterName, Pattern: api.PatternLiteral, Principal: "User:protege", Host: "*", Operation: api.OpAlter,
-		Permission: api.Allow}})...))
+	root.allow("protege", api.OpAlter, api.ResourceCluster, api.ClusterName)
 	protege.want("GET whoami", "", 401)
 	root.want("PUT users/protege", `{"password":"secret","tags":"management"}`, 204)
 	protege.want("GET whoami", "", 200)

@@ -97,7 +97,7 @@ type QueueDefinition struct {
 	Name                           Name
 	Durable, Exclusive, AutoDelete bool
 	Arguments                      Table
-	// Confined says that a RabbitMQ permission, and no ACL, has allowed the default exchange as the dead-letter exchange.
+	// Confined says that a RabbitMQ permission, and no ACL, has allowed dead-lettering to the default exchange.
 	// The authorizer sets it. It needs feature.HostPermissions.
 	Confined bool
 }

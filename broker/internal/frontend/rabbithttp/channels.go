@@ -8,8 +8,12 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq/mqadmin"
 )
 
-// channelsMax bounds the channels in one list, which takes 2 to 8 KiB for each.
-const channelsMax = 100_000
+const (
+	// channelsMax bounds the channels in one list, which takes about 2 KiB for each.
+	channelsMax = 100_000
+	// meteredChannelsMax is the longest list that has message_stats, which take up to 8 KiB more for each channel.
+	meteredChannelsMax = 20_000
+)
 
 func channelName(c mq.ConnectionInfo, number uint16) string {
 	return fmt.Sprintf("%s (%d)", mqadmin.ConnectionName(c), number)
@@ -41,11 +45,19 @@ func channels(q *request) (list []object, _ error) {
 			return nil, errNotFound
 		}
 	}
+	total := 0
 	for _, c := range connections {
-		if len(list)+len(c.OpenChannels) > channelsMax {
-			return nil, badRequest("there are more than %d channels: list those of one vhost or connection", channelsMax)
-		}
+		total += len(c.OpenChannels)
+	}
+	if total > channelsMax {
+		return nil, badRequest("there are more than %d channels: list those of one vhost or connection", channelsMax)
+	}
+	metered := total <= meteredChannelsMax && !q.statisticsDisabled()
+	for _, c := range connections {
 		for _, ch := range c.OpenChannels {
+			if !metered {
+				ch.Rates = nil
+			}
 			list = append(list, channelJSON(c, ch))
 		}
 	}

@@ -42,8 +42,8 @@ func (im *importer) importAsACLs(f *File) error {
 	if len(f.Permissions) == 0 {
 		return nil
 	}
-	existing, err := im.Broker.DescribeACLs(im.ctx,
-		api.ACLFilter{Type: api.ResourceAny, Pattern: api.PatternAny, Operation: api.OpAny, Permission: api.PermissionAny})
+	existing, err := im.Broker.DescribeACLs(im.ctx, api.ACLFilter{Type: api.ResourceAny, Pattern: api.PatternAny,
+		Operation: api.OpAny, Permission: api.PermissionAny})
 	if err != nil {
 		return err
 	}
@@ -59,9 +59,11 @@ func (im *importer) importAsACLs(f *File) error {
 	for _, a := range existing {
 		have[a] = true
 	}
+	seesAllTopics := im.Broker.AuthorizedOperations(api.ResourceTopic, "*")&(1<<api.OpDescribe) != 0
 	for _, p := range f.Permissions {
-		if p.VHost == mq.DefaultVHost && im.Broker.AuthorizedOperations(api.ResourceTopic, "*")&(1<<api.OpDescribe) == 0 {
-			im.omit(id{kindPermission, p.VHost, p.User}, "checking which topics it would open needs describe on all topics")
+		o := id{kindPermission, p.VHost, p.User}
+		if p.VHost == mq.DefaultVHost && !seesAllTopics {
+			im.omit(o, "checking which topics it would open needs describe on all topics")
 			continue
 		}
 		acls := t.translate(p)
@@ -73,7 +75,7 @@ func (im *importer) importAsACLs(f *File) error {
 		if interrupts(err) {
 			return err
 		} else if err != nil {
-			im.omit(id{kindPermission, p.VHost, p.User}, "%v", err)
+			im.omit(o, "%v", err)
 		} else if count > 0 {
 			im.Imported[kindACL] += count
 		}

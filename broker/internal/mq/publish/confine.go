@@ -9,7 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
-// confinementWarningPause is the shortest time between two warnings of dropped copies.
+// confinementWarningPause is the shortest time between two warnings of withheld dead letters.
 const confinementWarningPause = 10 * time.Second
 
 // confine removes the destinations of a dead letter that the author of its route could not write to. If none is left,
@@ -24,10 +24,10 @@ func (s *Service) confine(from *mq.Queue, to []mq.Destination) ([]mq.Destination
 	}
 	topic := to[first].Queue.Topic
 	to = slices.DeleteFunc(to, s.needsACL)
+	s.warnOfConfinement(from, topic)
 	if len(to) == 0 && from.Topic != "" {
 		return to, fmt.Errorf("%w: whoever set the route had no ACL to write to topic %q", mq.ErrNoRoute, topic)
 	}
-	s.warnOfConfinement(from, topic)
 	return to, nil
 }
 
@@ -50,8 +50,8 @@ func (s *Service) warnOfConfinement(from *mq.Queue, topic string) {
 		return
 	}
 	if won := s.confinedAfter.CompareAndSwap(after, now.Add(confinementWarningPause).UnixNano()); won {
-		dropped := s.confinedCopies.Swap(0)
-		s.cfg.Route.Logger.Warn("dropped dead letters for a topic, because whoever set their route had no ACL for it",
-			"vhost", from.Name.VHost, "queue", from.Name.Name, "topic", topic, "dropped_since_last_warning", dropped)
+		withheld := s.confinedCopies.Swap(0)
+		s.cfg.Route.Logger.Warn("withheld dead letters from a topic, because whoever set their route had no ACL for it",
+			"vhost", from.Name.VHost, "queue", from.Name.Name, "topic", topic, "since_last_warning", withheld)
 	}
 }

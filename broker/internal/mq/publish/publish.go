@@ -65,7 +65,7 @@ type Service struct {
 
 	prioritiesAfter atomic.Int64 // Unix ns; see enablePriorities
 	confinedAfter   atomic.Int64 // Unix ns; see warnOfConfinement
-	confinedCopies  atomic.Int64 // dropped since the last warning
+	confinedCopies  atomic.Int64 // withheld since the last warning
 
 	stream uint64        // see enqueueRequest
 	serial atomic.Uint64 // of the latest enqueueRequest

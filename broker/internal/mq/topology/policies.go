@@ -219,8 +219,8 @@ func (t *Topology) setPolicy(q *queue, p choice) {
 	}
 }
 
-// choosesRoute reports whether a policy decides where the dead letters of a queue go, in a way that was not checked when
-// the policy was set. That is so for the default exchange, and for a key that goes with the queue's own exchange.
+// choosesRoute reports whether a policy decides where the dead letters of a queue go, in a way that was not checked
+// when the policy was set. That is so for the default exchange, and for a key that goes with the queue's own exchange.
 func choosesRoute(p mq.Policy, q *mq.Queue) bool {
 	if q.Arguments["x-dead-letter-exchange"] == nil {
 		return p.Definition["dead-letter-exchange"] == ""
