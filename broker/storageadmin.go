@@ -38,6 +38,7 @@ func (b *Broker) openStorageAdmin(context.Context) error {
 	})
 	b.storageAPI = b.storage
 	b.moduleOperations = ops.With(b.moduleOperations, storage.Repairer(b.storage))
+	b.moduleOperations = ops.With(b.moduleOperations, storage.Reporter(b.storage))
 	b.metrics.LookAtStorage(b.storage.Metrics)
 	b.runWhenReady("backup schedule", b.storage.RunSchedule)
 	b.runWhenReady("object store cleanup", func(ctx context.Context) { b.fence.Sweep(ctx, b.backups.Referenced) })
@@ -79,6 +80,16 @@ func (c ObjectStoreConfig) ListBackups(ctx context.Context) ([]BackupInfo, error
 func (c ObjectStoreConfig) VerifyBackup(ctx context.Context, id string) (BackupInfo, error) {
 	return withStore(c, func(s objectstore.Store) (BackupInfo, error) {
 		return storageadmin.Describe(backup.Verify(ctx, s, id))
+	})
+}
+
+// VerifyBackupWithProgress is VerifyBackup, and calls progress after each read. The calls do not overlap.
+func (c ObjectStoreConfig) VerifyBackupWithProgress(
+	ctx context.Context, id string, progress func(doneBytes, totalBytes int64),
+) (BackupInfo, error) {
+	notify := func(p storage.Progress) { progress(p.DoneBytes, p.TotalBytes) }
+	return withStore(c, func(s objectstore.Store) (BackupInfo, error) {
+		return storageadmin.Describe(backup.VerifyWithProgress(ctx, s, id, notify))
 	})
 }
 

@@ -74,6 +74,7 @@ Log/ProduceStream Log/Fetch Log/Read Log/ListOffsets Log/InitProducer Security/L
 Security/ListQuotas Transactions/FindCoordinator Transactions/Init Transactions/CommitOffsets Transactions/End
 Transactions/List Transactions/Describe Produce Fetch ListOffsets Metadata OffsetCommit OffsetFetch FindCoordinator
 JoinGroup Heartbeat Storage/ListBackups Storage/VerifyBackup Storage/DescribeStorage Storage/DescribeTopicStorage
+Backups/ListBackupProgress
 Mirrors/MirrorStatus Keys/ReadKey Keys/AppendKey
 LeaveGroup SyncGroup DescribeGroups ListGroups SASLHandshake ApiVersions InitProducerID OffsetForLeaderEpoch
 AddPartitionsToTxn AddOffsetsToTxn EndTxn TxnOffsetCommit DescribeACLs DescribeConfigs AlterReplicaLogDirs

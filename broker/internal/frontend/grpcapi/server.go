@@ -131,6 +131,7 @@ func newServer(front *server.Server, opts Options) *Server {
 	pb.RegisterMirrorsServer(g, &mirrorsService{queues: queues})
 	pb.RegisterMirrorChecksServer(g, &mirrorsService{queues: queues})
 	pb.RegisterStorageServer(g, &storageService{queues: queues})
+	pb.RegisterBackupsServer(g, &backupsService{})
 	pb.RegisterRecoveryServer(g, &recoveryService{queues: queues})
 	pb.RegisterQueuesServer(g, queues)
 	pb.RegisterRoutingServer(g, routingService{})
@@ -163,6 +164,7 @@ func (s *Server) SetServing(serving bool) {
 		pb.Routing_ServiceDesc.ServiceName, pb.Keys_ServiceDesc.ServiceName,
 		pb.Load_ServiceDesc.ServiceName, pb.MQTT_ServiceDesc.ServiceName, pb.Readers_ServiceDesc.ServiceName,
 		pb.Storage_ServiceDesc.ServiceName,
+		pb.Backups_ServiceDesc.ServiceName,
 		pb.Queues_ServiceDesc.ServiceName, pb.QueueAdmin_ServiceDesc.ServiceName, pb.QueueManagement_ServiceDesc.ServiceName,
 		pb.Admin_ServiceDesc.ServiceName, pb.Cluster_ServiceDesc.ServiceName, pb.Security_ServiceDesc.ServiceName,
 	} {

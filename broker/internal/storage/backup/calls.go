@@ -8,6 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
+	"github.com/flotilla-log/flotilla/broker/internal/storage"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/partition/transport"
 )
@@ -32,6 +33,8 @@ const (
 	stepUpload      step = "upload"
 	stepPoll        step = "poll"
 	stepEnd         step = "end"
+	// stepProgress belongs to no attempt. See progress.go.
+	stepProgress step = "progress"
 )
 
 type request struct {
@@ -44,6 +47,12 @@ type request struct {
 type reply struct {
 	Committing map[int64]uint64 // stepCutServices
 	Upload     *uploadResult    // stepPoll, once the upload has ended
+	// DoneBytes and TotalBytes answer stepPoll. Brokers of feature level 9 neither send nor read them.
+	DoneBytes  int64 `json:",omitempty"`
+	TotalBytes int64 `json:",omitempty"`
+	// Running and Downloads answer stepProgress.
+	Running   []storage.Progress `json:",omitempty"`
+	Downloads []download         `json:",omitempty"`
 }
 
 // uploadResult has the partitions that are complete, also if others have failed.
@@ -76,6 +85,9 @@ func (e *Engine) onStep(ctx context.Context, data []byte) ([]byte, error) {
 	}
 	if err := e.checkStore(); err != nil {
 		return nil, err
+	}
+	if req.Step == stepProgress {
+		return json.Marshal(e.ownProgress())
 	}
 	s, err := e.sessionFor(req)
 	if err != nil {

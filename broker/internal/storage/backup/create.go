@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/storage"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/proto/feature"
@@ -33,8 +34,11 @@ type CreateOptions struct {
 // Create takes a backup, and returns when its manifest is stored.
 func (e *Engine) Create(ctx context.Context, opts CreateOptions) (info Info, err error) {
 	err = e.exclusively(ctx, func(ctx context.Context, id string) error {
-		m, err := e.collect(ctx, opts)
+		progress, stop := e.track(storage.KindCreate, id, "")
+		defer stop()
+		m, err := e.collect(ctx, opts, progress)
 		if err == nil {
+			progress.begin(phaseFinishing, 0)
 			err = e.mend(ctx, m)
 		}
 		if err == nil {
@@ -60,7 +64,7 @@ func (e *Engine) Create(ctx context.Context, opts CreateOptions) (info Info, err
 }
 
 // collect takes cuts until one is uploaded completely.
-func (e *Engine) collect(ctx context.Context, opts CreateOptions) (m *manifest, err error) {
+func (e *Engine) collect(ctx context.Context, opts CreateOptions, progress *meter) (m *manifest, err error) {
 	stored := uploadResult{Logs: logs{}}
 	if !opts.Full {
 		if stored.Logs, err = e.reusable(ctx); err != nil {
@@ -71,7 +75,7 @@ func (e *Engine) collect(ctx context.Context, opts CreateOptions) (m *manifest, 
 	for uploads, since := 0, time.Now(); ; {
 		a := e.newAttempt()
 		if m, err = a.cut(ctx); err == nil {
-			err = a.upload(ctx, m, &stored)
+			err = a.upload(ctx, m, &stored, progress)
 			uploads, since = uploads+1, time.Now()
 		}
 		a.end()
@@ -113,7 +117,8 @@ func missingUnder(ctx context.Context, store objectstore.Store, prefix string) (
 }
 
 // upload has the leaders store the cut. It adds what they complete to stored, also after an error.
-func (a *attempt) upload(ctx context.Context, m *manifest, stored *uploadResult) error {
+func (a *attempt) upload(ctx context.Context, m *manifest, stored *uploadResult, progress *meter) error {
+	progress.begin(phaseUploading, 0)
 	replies, err := a.each(func(id api.BrokerID) (reply, error) {
 		known := logs{}
 		for _, g := range a.groups[id] {
@@ -123,7 +128,9 @@ func (a *attempt) upload(ctx context.Context, m *manifest, stored *uploadResult)
 		}
 		rep, err := a.call(ctx, id, request{Attempt: a.id, Step: stepUpload, Known: known})
 		for err == nil && rep.Upload == nil {
+			before := rep
 			rep, err = a.call(ctx, id, request{Attempt: a.id, Step: stepPoll})
+			progress.add(rep.DoneBytes-before.DoneBytes, rep.TotalBytes-before.TotalBytes)
 		}
 		if err == nil && rep.Upload.Error != "" {
 			err = fmt.Errorf("broker %d: %s", id, rep.Upload.Error)

@@ -18,6 +18,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/controller"
 	"github.com/flotilla-log/flotilla/broker/internal/module"
+	"github.com/flotilla-log/flotilla/broker/internal/storage"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/proto/feature"
@@ -46,6 +47,7 @@ type Engine struct {
 
 	operations sync.Map // the keys are the IDs of the locks that this broker holds or is taking
 	problems   sync.Map // why a restored topic still depends on its backup, by topic ID
+	meters     sync.Map // the keys are the running meters; the value is the backupPartition of a download, or nil
 	restoring  cached[*manifest]
 	referenced cached[map[string]bool]
 
@@ -106,5 +108,7 @@ func (e *Engine) Verify(ctx context.Context, id string) (Info, error) {
 	if err != nil {
 		return Info{}, coded(err)
 	}
-	return m.verifyAll(ctx, e.cfg.Store)
+	progress, stop := e.track(storage.KindVerify, m.info.ID, "")
+	defer stop()
+	return m.verifyAll(ctx, e.cfg.Store, progress)
 }

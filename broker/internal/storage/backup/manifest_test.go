@@ -94,7 +94,7 @@ func FuzzManifest(f *testing.F) {
 			m, err := decodeManifest(data)
 			if err == nil {
 				m.count()
-				err = m.verify(t.Context(), objectstore.NewDir("testdata/level9"), m.state.SortedTopics(), 0)
+				err = m.verify(t.Context(), objectstore.NewDir("testdata/level9"), m.state.SortedTopics(), 0, new(meter))
 			}
 			if err != nil && !Unusable(err) {
 				t.Fatalf("a restore would retry for ever: %v", err)

@@ -23,6 +23,7 @@ type uploader struct {
 	store      objectstore.Store
 	clusterID  string
 	allowsGaps bool
+	progress   *meter
 
 	done     logs
 	bytes    int64

@@ -13,6 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/controller"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/storage"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/raftlog"
@@ -49,7 +50,7 @@ func (e *Engine) RestoreCluster(ctx context.Context, id string) error {
 	e.log.Info("verifying the backup to restore", "id", m.info.ID, "cluster", m.info.ClusterID, "time", m.info.Time,
 		"bytes", m.info.Bytes)
 	topics := m.state.SortedTopics()
-	if err := m.verify(ctx, e.cfg.Store, topics, verifiedTieredBytes); err != nil {
+	if err := m.verify(ctx, e.cfg.Store, topics, verifiedTieredBytes, e.loggingMeter(m.info.ID)); err != nil {
 		return coded(err)
 	}
 	e.prepareLost(m, topics)
@@ -187,7 +188,9 @@ func (e *Engine) planTopic(ctx context.Context, id, topic, newName string) (*met
 		return nil, err
 	}
 	topics := []*metadata.Topic{t}
-	if err := m.verify(ctx, e.cfg.Store, topics, verifiedTieredBytes); err != nil {
+	progress, stop := e.track(storage.KindRestore, m.info.ID, newName)
+	defer stop()
+	if err := m.verify(ctx, e.cfg.Store, topics, verifiedTieredBytes, progress); err != nil {
 		return nil, err
 	}
 	e.prepareLost(m, topics)
@@ -271,8 +274,11 @@ func (e *Engine) OpenPartition(ctx context.Context, o *metadata.Origin, number i
 		return ok && committing == number
 	}
 	b.Fill = func(im *raftlog.Import) error {
+		progress, stop := e.trackDownload(backupPartition{o.Backup, o.TopicID, number})
+		defer stop()
 		for _, x := range l.Ranges {
-			if err := x.stream(ctx, e.cfg.Store, func(r io.Reader) error { return im.Add(r, x.Info) }); err != nil {
+			add := progress.counting(func(r io.Reader) error { return im.Add(r, x.Info) })
+			if err := x.stream(ctx, e.cfg.Store, add); err != nil {
 				return err
 			}
 		}

@@ -39,6 +39,7 @@ type session struct {
 	sources  []*source
 	uploads  panics.WaitGroup
 	uploaded chan *uploadResult
+	progress meter
 }
 
 // source is a partition in a session.
@@ -51,6 +52,15 @@ type source struct {
 	hold    context.Context
 	release context.CancelFunc
 	cut     raftlog.Checkpoint
+	// uncounted is the part of the log's size that the session's progress does not count as done yet.
+	uncounted int64
+}
+
+// advance counts bytes of the log as done, up to the size that the log had when the upload began.
+func (p *source) advance(progress *meter, bytes int64) {
+	bytes = min(bytes, p.uncounted)
+	p.uncounted -= bytes
+	progress.add(bytes, 0)
 }
 
 func (p *source) hasRecords() bool { return p.topic.Kind == metadata.KindData }
@@ -144,6 +154,8 @@ func (s *session) take(ctx context.Context, req request, rep *reply) error {
 		case <-time.After(pollWait):
 		case <-s.ctx.Done():
 		}
+		now := s.progress.read()
+		rep.DoneBytes, rep.TotalBytes = now.DoneBytes, now.TotalBytes
 	default:
 		return fmt.Errorf("unknown step %q", req.Step)
 	}

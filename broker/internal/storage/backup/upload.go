@@ -18,6 +18,10 @@ const smallRangesMax = 32
 func (s *session) upload(known logs) *uploadResult {
 	queue := make(chan *source, len(s.sources))
 	for _, p := range s.sources {
+		if p.hasRecords() {
+			p.uncounted = p.replica.Status().Bytes
+			s.progress.add(0, p.uncounted)
+		}
 		queue <- p
 	}
 	close(queue)
@@ -25,7 +29,7 @@ func (s *session) upload(known logs) *uploadResult {
 	var workers [transfers]*uploader
 	for i := range workers {
 		workers[i] = &uploader{ctx: s.ctx, store: s.cfg.Store, clusterID: s.clusterID(), done: logs{},
-			allowsGaps: s.route.Metadata.Level() >= feature.BackupGaps}
+			allowsGaps: s.route.Metadata.Level() >= feature.BackupGaps, progress: &s.progress}
 		g.Go(func() error { return workers[i].run(queue, known) })
 	}
 	result := &uploadResult{Logs: logs{}}
@@ -52,6 +56,7 @@ func (u *uploader) run(queue <-chan *source, known logs) (failed error) {
 		p.pin.Release()
 		if err == nil {
 			u.done[p.handle.Group] = l
+			p.advance(u.progress, p.uncounted) // the rest was reused
 			continue
 		}
 		if failed = fmt.Errorf("%s: %w", p.handle.Name(), err); p.handle.Open() == p.replica {
@@ -85,8 +90,13 @@ func (u *uploader) uploadLog(p *source, known *partitionLog) (l *partitionLog, e
 	if !p.continues(stored) {
 		stored = candidates(l, nil, nil)
 	}
-	l.Ranges, err = cover(p.pin.Start+1, p.cut.Index, stored,
-		func(first, last raftlog.Index) (extent, error) { return u.addRange(p.replica, first, last) })
+	l.Ranges, err = cover(p.pin.Start+1, p.cut.Index, stored, func(first, last raftlog.Index) (extent, error) {
+		x, err := u.addRange(p.replica, first, last)
+		if err == nil {
+			p.advance(u.progress, x.Info.Size)
+		}
+		return x, err
+	})
 	return l, err
 }
 

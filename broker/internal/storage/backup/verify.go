@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/storage"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/proto/record/crc"
@@ -21,23 +22,56 @@ const transfers = 4
 // Verify reads every byte that a backup needs. The error names an object that is missing or corrupt. The gaps that the
 // backup was taken with are in the Info, and are no error.
 func Verify(ctx context.Context, store objectstore.Store, id string) (Info, error) {
+	return VerifyWithProgress(ctx, store, id, nil)
+}
+
+// VerifyWithProgress is Verify, and calls notify after each read. The calls do not overlap.
+func VerifyWithProgress(
+	ctx context.Context, store objectstore.Store, id string, notify func(storage.Progress),
+) (Info, error) {
 	m, err := loadManifest(ctx, store, "", id)
 	if err != nil {
 		return Info{}, coded(err)
 	}
-	return m.verifyAll(ctx, store)
+	return m.verifyAll(ctx, store, &meter{notify: notify})
 }
 
-func (m *manifest) verifyAll(ctx context.Context, store objectstore.Store) (Info, error) {
-	return m.info, coded(m.verify(ctx, store, m.state.SortedTopics(), math.MaxInt64))
+func (m *manifest) verifyAll(ctx context.Context, store objectstore.Store, progress *meter) (Info, error) {
+	return m.info, coded(m.verify(ctx, store, m.state.SortedTopics(), math.MaxInt64, progress))
 }
 
 // verify checks the logs of some topics. Beyond tieredBytes of the objects that stay remote, it checks only sizes.
 func (m *manifest) verify(
-	ctx context.Context, store objectstore.Store, topics []*metadata.Topic, tieredBytes int64,
+	ctx context.Context, store objectstore.Store, topics []*metadata.Topic, tieredBytes int64, progress *meter,
 ) error {
+	var total int64
+	m.eachExtent(topics, tieredBytes, func(_ *metadata.Partition, x extent, read bool) {
+		if read {
+			total += x.Info.Size
+		}
+	})
+	progress.begin(phaseVerifying, total)
 	g, ctx := panics.WithContext(ctx)
 	g.SetLimit(transfers)
+	m.eachExtent(topics, tieredBytes, func(p *metadata.Partition, x extent, read bool) {
+		g.Go(func() error {
+			err := x.checkSize(ctx, store)
+			if err == nil && read {
+				err = x.stream(ctx, store, progress.counting(x.verify))
+			}
+			if err != nil {
+				return fmt.Errorf("backup %s: %s: %w", m.info.ID, p, err)
+			}
+			return nil
+		})
+	})
+	return g.Wait()
+}
+
+// eachExtent visits the extents of some topics. read is false beyond tieredBytes of the objects that stay remote.
+func (m *manifest) eachExtent(
+	topics []*metadata.Topic, tieredBytes int64, visit func(p *metadata.Partition, x extent, read bool),
+) {
 	for _, t := range topics {
 		for _, p := range t.Partitions {
 			local := len(m.Logs[p.Group].local())
@@ -45,21 +79,10 @@ func (m *manifest) verify(
 				if i >= local {
 					tieredBytes -= x.Info.Size
 				}
-				read := i < local || tieredBytes >= 0
-				g.Go(func() error {
-					err := x.checkSize(ctx, store)
-					if err == nil && read {
-						err = x.stream(ctx, store, x.verify)
-					}
-					if err != nil {
-						return fmt.Errorf("backup %s: %s: %w", m.info.ID, p, err)
-					}
-					return nil
-				})
+				visit(p, x, i < local || tieredBytes >= 0)
 			}
 		}
 	}
-	return g.Wait()
 }
 
 // checkSize tells a truncated object from an interrupted download.

@@ -111,6 +111,11 @@ func (a *Admin) ListBackups(ctx context.Context, _ struct{}) ([]storage.Backup, 
 	return DescribeAll(a.cfg.Backups.List(ctx))
 }
 
+// ListBackupProgress implements storage.Reporter.
+func (a *Admin) ListBackupProgress(ctx context.Context, _ struct{}) ([]storage.Progress, error) {
+	return a.cfg.Backups.Progress(ctx)
+}
+
 // VerifyBackup implements storage.Admin.
 func (a *Admin) VerifyBackup(ctx context.Context, id storage.BackupID) (storage.Backup, error) {
 	return Describe(a.cfg.Backups.Verify(ctx, string(id)))
