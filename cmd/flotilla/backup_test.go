@@ -39,6 +39,7 @@ func TestBackupCommands(t *testing.T) {
 	run(true, "created", "backup create --full")
 	run(false, "exists", "backup restore latest orders orders")
 	run(true, "restored", "backup restore latest orders copy")
+	run(true, "no backup, verification or restore is running", "backup status --wait")
 	run(true, "first", "consume copy --from earliest --count 1")
 	run(true, "retention is paused", "topic describe copy")
 	run(true, "resumed", "backup resume-retention copy --yes")

@@ -135,7 +135,17 @@ func users(ctx context.Context, t *testing.T, d *devRun, settings string, cfg *t
 	}
 	expect(cli.ExitUsage, "", "acl remove"+admin)
 	expect(cli.ExitOK, "", "acl add --principal User:alice --operation all --topic secrets --deny"+admin)
-	expect(cli.ExitOK, "", "acl remove --principal User:alice"+admin)
+	for _, step := range [][2]string{
+		{"acl add --principal User:alice --operation all --topic secrets --deny",
+			"nothing changed: 1 ACL already existed\n"},
+		{"acl add --principal User:alice --operation read,write --group billing --prefixed", "added 1 ACL; 1 already existed\n"},
+		{"acl remove --principal User:alice", "removed 3 ACLs\n"},
+		{"acl remove --principal User:alice", "nothing changed: no ACL matches\n"},
+	} {
+		if got := runCLI(t, "", strings.Fields(step[0]+admin)...); !strings.HasPrefix(got.stdout, step[1]) {
+			t.Errorf("%s: want %q: %+v", step[0], step[1], got)
+		}
+	}
 	if got := runCLI(t, "", strings.Fields("acl list"+admin)...); strings.Count(got.stdout, "User:alice") != 1 ||
 		!strings.Contains(got.stdout, "secrets") {
 		t.Errorf("only the denial is to stay: %+v", got)

@@ -202,7 +202,7 @@ func importRefusals(b importBroker) {
 func (b importBroker) move(ctx context.Context, queue string, after func(int) error) (queueimport.Result, error) {
 	b.fill(queue, 10, false, nil)
 	b.fill(queue+".to", 0, false, nil)
-	return queueimport.Move(ctx, b.conn, queue, b.target(queue+".to", after))
+	return queueimport.Move(ctx, b.conn, queue, b.target(queue+".to", after), nil)
 }
 
 func importRepeatsAnUnknownOutcome(b importBroker) {

@@ -15,10 +15,13 @@ func TestReassignInPart(t *testing.T) {
 	in.topic("good")
 	in.topic("bad")
 	got := in.cli("", "topic", "reassign", "good/0=1,2", "bad/0=1,1")
-	if got.code != cli.ExitFailure || !strings.HasPrefix(got.stdout, "good/0\n1 partition;") {
+	if got.code != cli.ExitFailure || !strings.HasPrefix(got.stdout, "good/0\naccepted new assignments for 1 partition;") {
 		t.Errorf("one of two is refused: %+v", got)
 	}
 	in.says(got, "bad/0")
+	if got := in.cli("", "topic", "reassign", "--wait"); got.stdout != "no partition is being reassigned\n" {
+		t.Errorf("after waiting: %+v", got)
+	}
 	if got := in.cli("", "topic", "reassign", "bad/0=1,1"); got.code != cli.ExitFailure || got.stdout != "" {
 		t.Errorf("all are refused: %+v", got)
 	}

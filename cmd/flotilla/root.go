@@ -18,6 +18,7 @@ import (
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/logcmd"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/messagingcmd"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/mirrorcmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/profilecmd"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/queuecmd"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/recordcmd"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/schemacmd"
@@ -29,6 +30,7 @@ const rootLong = `Flotilla is a durable, ordered, replayable log: every partitio
 record is on the disks of a quorum.
 
 Flags take precedence over environment variables, which take precedence over the configuration file.
+A profile supplies the connection options that none of these sets (see 'flotilla profile').
 An option can be written in three forms:
 
   command line    flotilla topic create orders --partitions 12
@@ -118,8 +120,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 	pf.StringVar(&a.Config, "config", "", "configuration file (.yaml, .toml or .json)")
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return cli.WithCode(cli.ExitUsage, err) })
 	root.AddCommand(
-		brokercmd.BrokerCommand(a), brokercmd.DevCommand(a), brokercmd.ContainerCommand(a), clustercmd.HealthCommand(a),
-		securitycmd.CertsCommand(a),
+		clustercmd.HealthCommand(a),
 		topiccmd.TopicCommand(a), recordcmd.ProduceCommand(a), recordcmd.ConsumeCommand(a), recordcmd.GetCommand(a),
 		queuecmd.QueueCommand(a), groupcmd.GroupCommand(a), groupcmd.TxnCommand(a), messagingcmd.MQTTCommand(a),
 		clustercmd.ClusterCommand(a), clustercmd.BackupCommand(a), clustercmd.TopCommand(a), kafkacheck.KafkaCheckCommand(a),
@@ -127,11 +128,18 @@ func rootCommand(a *cli.App) *cobra.Command {
 		mirrorcmd.MirrorCommand(a), schemacmd.SchemaCommand(a),
 		messagingcmd.RoutingCommand(a), messagingcmd.DefinitionsCommand(a),
 		securitycmd.UserCommand(a), securitycmd.ACLCommand(a), securitycmd.QuotaCommand(a), securitycmd.TenantCommand(a),
-		logcmd.LogCommand(a), benchcmd.BenchCommand(a), versionCommand(a),
+		benchcmd.BenchCommand(a),
 	)
+	for _, local := range []*cobra.Command{
+		brokercmd.BrokerCommand(a), brokercmd.DevCommand(a), brokercmd.ContainerCommand(a), securitycmd.CertsCommand(a),
+		logcmd.LogCommand(a), profilecmd.ProfileCommand(a), versionCommand(a),
+	} {
+		root.AddCommand(cli.WithoutProfile(local))
+	}
 	root.SetOut(a.Stdout) // the completion commands keep the writer that they find when they are made
 	root.InitDefaultCompletionCmd("completion")
 	cli.ExtendDurations(root)
+	a.RegisterProfileFlag(root)
 	cli.Finish(root)
 	return root
 }

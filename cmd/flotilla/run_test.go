@@ -21,14 +21,24 @@ import (
 	"github.com/flotilla-log/flotilla/scripts/ports"
 )
 
-// TestMain keeps the FLOTILLA_* variables of whoever runs the tests away from them.
+// TestMain keeps the FLOTILLA_* variables and the profiles of whoever runs the tests away from them.
 func TestMain(m *testing.M) {
 	for _, kv := range os.Environ() {
 		if name, _, _ := strings.Cut(kv, "="); strings.HasPrefix(name, "FLOTILLA_") {
 			_ = os.Unsetenv(name)
 		}
 	}
-	os.Exit(m.Run())
+	if dir, err := os.UserConfigDir(); err == nil && os.Getenv("GOENV") == "" {
+		_ = os.Setenv("GOENV", filepath.Join(dir, "go", "env")) // 'go build' keeps the user's settings
+	}
+	empty, err := os.MkdirTemp("", "flotilla-config-")
+	if err != nil {
+		panic(err)
+	}
+	_ = os.Setenv("XDG_CONFIG_HOME", empty)
+	code := m.Run()
+	_ = os.RemoveAll(empty)
+	os.Exit(code)
 }
 
 // result is what a run left.
@@ -426,7 +436,8 @@ func TestOptionNamesAreUnique(t *testing.T) {
 	}
 }
 
-// The Go client has each global option as well, under the same names. --output and --config are the command's own.
+// The Go client has each global option as well, under the same names. --output, --config and --profile are the
+// command's own.
 func TestClientSettings(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "flotilla.yaml")
 	values := map[string]string{
@@ -451,7 +462,7 @@ func TestClientSettings(t *testing.T) {
 	var lines []byte
 	rootCommand(new(cli.App)).PersistentFlags().VisitAll(func(f *pflag.Flag) {
 		value, ok := values[f.Name]
-		if !ok && f.Name != "output" && f.Name != "config" {
+		if !ok && f.Name != "output" && f.Name != "config" && f.Name != "profile" {
 			t.Errorf("the Go client does not know --%s", f.Name)
 		}
 		if ok {

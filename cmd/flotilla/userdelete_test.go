@@ -27,9 +27,9 @@ func TestUserDeleteWithACLs(t *testing.T) {
 		!strings.Contains(got, "--remove-acls") {
 		t.Errorf("warning: %q", got)
 	}
-	for _, name := range []string{"ada", "bob"} {
+	for name, deleted := range map[string]string{"ada": "", "bob": "deleted user bob\n"} {
 		if got := expect(cli.ExitOK, "user", "delete", name,
-			"--remove-acls"); got.stdout != "removed 2 ACLs of User:"+name+"\n" {
+			"--remove-acls"); got.stdout != deleted+"removed 2 ACLs of User:"+name+"\n" {
 			t.Errorf("%+v", got)
 		}
 		expect(cli.ExitNotFound, "user", "delete", name, "--remove-acls")
@@ -40,7 +40,7 @@ func TestUserDeleteWithACLs(t *testing.T) {
 		t.Errorf("want the two entries of all users: %q", left)
 	}
 	expect(cli.ExitOK, "user", "set", "ada")
-	if got := expect(cli.ExitOK, "user", "delete", "ada"); got.stdout+got.stderr != "" {
+	if got := expect(cli.ExitOK, "user", "delete", "ada"); got.stdout+got.stderr != "deleted user ada\n" {
 		t.Errorf("a user without ACLs: %+v", got)
 	}
 }

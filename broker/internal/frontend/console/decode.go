@@ -10,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/proto/record/search"
 	"github.com/flotilla-log/flotilla/proto/schema"
+	"github.com/flotilla-log/flotilla/proto/schema/pubsubschema"
 	"github.com/flotilla-log/flotilla/proto/schema/schemaid"
 )
 
@@ -71,10 +72,8 @@ func (d *schemaDecoder) record(r *record.Record) (key, value decoded) {
 		return last
 	}
 	revision := schemaRef{scope: d.topic + "-value"}
-	if string(header(payloads.EncodingHeader)) == payloads.Binary {
-		if version, ok := payloads.Version(string(header(payloads.RevisionHeader))); ok {
-			revision = schemaRef{subject: payloads.Subject(string(header(payloads.NameHeader))), version: version}
-		}
+	if subject, version, ok := pubsubschema.OfBinary(header); ok {
+		revision = schemaRef{subject: subject, version: version}
 	}
 	return d.decode(d.keys, r.Key, header(schemaid.KeyHeader), schemaRef{scope: d.topic + "-key"}),
 		d.decode(d.values, r.Value, header(schemaid.ValueHeader), revision)

@@ -132,7 +132,7 @@ func consumeCommand(v *recordsView) string {
 	from := map[string]string{"newest": "last:50", "oldest": "earliest", "offset": "offset:" + v.At, "time": "time:" +
 		v.At}[v.From]
 	if v.Find != "" {
-		words = append(words, "--filter", v.Find, "--readable")
+		words = append(words, "--filter", v.Find)
 		if v.From == "newest" {
 			from = "earliest" // last:50 would search only 50 records, and the page searches until it has 50 matches
 		}

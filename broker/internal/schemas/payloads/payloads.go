@@ -5,42 +5,37 @@ package payloads
 
 import (
 	"context"
-	"fmt"
-	"strconv"
-	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/proto/schema"
+	"github.com/flotilla-log/flotilla/proto/schema/pubsubschema"
 )
 
 // The headers that name the Pub/Sub schema of a message.
 const (
-	HeaderPrefix   = "googclient_schema"
-	NameHeader     = HeaderPrefix + "name"
-	EncodingHeader = HeaderPrefix + "encoding"
-	RevisionHeader = HeaderPrefix + "revisionid"
+	HeaderPrefix   = pubsubschema.HeaderPrefix
+	NameHeader     = pubsubschema.NameHeader
+	EncodingHeader = pubsubschema.EncodingHeader
+	RevisionHeader = pubsubschema.RevisionHeader
 )
 
 // The encodings of Pub/Sub messages.
 const (
 	JSON   = "JSON"
-	Binary = "BINARY"
+	Binary = pubsubschema.Binary
 )
 
 // MaxRevisions limits the revisions of a Pub/Sub schema, and so the attempts to decode one message.
 const MaxRevisions = 20
 
 // Subject returns the subject of projects/PROJECT/schemas/NAME.
-func Subject(resource string) string { return resource[strings.LastIndexByte(resource, '/')+1:] }
+func Subject(resource string) string { return pubsubschema.Subject(resource) }
 
 // RevisionID returns the revision ID of a version.
-func RevisionID(version int32) string { return fmt.Sprintf("%08x", version) }
+func RevisionID(version int32) string { return pubsubschema.RevisionID(version) }
 
 // Version is the inverse of RevisionID.
-func Version(revisionID string) (int32, bool) {
-	n, err := strconv.ParseInt(revisionID, 16, 32)
-	return int32(n), err == nil && n > 0 && RevisionID(int32(n)) == revisionID
-}
+func Version(revisionID string) (int32, bool) { return pubsubschema.Version(revisionID) }
 
 // Check validates the data of a Pub/Sub message.
 func Check(s *schema.Schema, encoding string, data []byte) error {

@@ -24,18 +24,24 @@ type App struct {
 	Timeout      time.Duration
 	Output       string
 	Config       string
+	// Profile is the name in --profile. It is empty for the current profile.
+	Profile string
+
+	typed        map[string]bool // the global flags that were on the command line
+	profileInUse string          // describes the profile that was applied, if any
 
 	// NewPassword was made up at this start, for 'broker --bootstrap-admin -'. It counts if the broker begins a new
 	// cluster.
 	NewPassword string
 }
 
-// Prepare runs before every command: it fills in options from the environment and the file, then checks the global
-// ones.
+// Prepare runs before every command: it fills in options from the environment and the file, checks the global ones,
+// and applies the profile.
 func (a *App) Prepare(cmd *cobra.Command) error {
 	if IsCompletion(cmd) {
 		return nil
 	}
+	a.noteCommandLine(cmd)
 	if err := ApplySettings(cmd, Environ()); err != nil {
 		return WithCode(ExitUsage, err)
 	}
@@ -47,7 +53,7 @@ func (a *App) Prepare(cmd *cobra.Command) error {
 	if a.Timeout <= 0 {
 		return UsageErrorf("--timeout is %s: it must be more than 0", a.Timeout)
 	}
-	return nil
+	return a.applyProfile(cmd)
 }
 
 func IsCompletion(cmd *cobra.Command) bool {
@@ -103,7 +109,7 @@ func ExactArgs(names ...string) cobra.PositionalArgs {
 		case len(args) < len(names):
 			return UsageErrorf("%s needs %s", cmd.CommandPath(), strings.Join(names[len(args):], " and "))
 		case len(args) > len(names):
-			return UsageErrorf("%s takes %d argument(s) (%s), got %q too many", cmd.CommandPath(), len(names),
+			return UsageErrorf("%s takes %s (%s), got %q too many", cmd.CommandPath(), Count(len(names), "argument"),
 				strings.Join(names, ", "), args[len(names)])
 		}
 		return nil

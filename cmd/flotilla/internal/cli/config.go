@@ -120,7 +120,11 @@ func ApplySettings(cmd *cobra.Command, env map[string]string) error {
 		if opt.Flag.Changed {
 			continue
 		}
-		if err := applyOption(cmd, opt, env, file); err != nil {
+		owner := cmd
+		if opt.Key == profileFlag {
+			owner = cmd.Root()
+		}
+		if err := applyOption(owner, opt, env, file); err != nil {
 			return err
 		}
 	}
@@ -132,7 +136,8 @@ func effectiveOptions(cmd *cobra.Command) []Option {
 	var opts []Option
 	for c := cmd; c != nil; c = c.Parent() {
 		for _, opt := range OptionsOf(c) {
-			if cmd.Flags().Lookup(opt.Flag.Name) == opt.Flag {
+			// A command's own --profile hides the global flag, but not its variable and key.
+			if cmd.Flags().Lookup(opt.Flag.Name) == opt.Flag || opt.Key == profileFlag {
 				opts = append(opts, opt)
 			}
 		}

@@ -170,13 +170,16 @@ func LagTime(ms int64) string {
 
 func Count(n int, noun string) string { return Count64(int64(n), noun) }
 
-// Count64 says "1 segment", "2 segments", "3 entries".
+// Count64 says "1 segment", "2 segments", "3 entries", "4 keys", "5 batches".
 func Count64(n int64, noun string) string {
 	if n == 1 {
 		return "1 " + noun
 	}
-	if stem, ok := strings.CutSuffix(noun, "y"); ok {
+	if stem, ok := strings.CutSuffix(noun, "y"); ok && strings.TrimRight(stem, "aeou") == stem {
 		return fmt.Sprintf("%d %sies", n, stem)
+	}
+	if strings.HasSuffix(noun, "ch") || strings.HasSuffix(noun, "s") {
+		return fmt.Sprintf("%d %ses", n, noun)
 	}
 	return fmt.Sprintf("%d %ss", n, noun)
 }

@@ -30,10 +30,13 @@ func (a *App) Confirming(
 	return cmd
 }
 
-// Confirm asks a person at a terminal; a program has to say --yes.
+// Confirm asks a person at a terminal; a program has to say --yes. Both are told which profile is in use.
 func (a *App) Confirm(ctx context.Context, yes bool, what string) error {
 	if yes {
 		return nil
+	}
+	if a.profileInUse != "" {
+		what += " (profile " + a.profileInUse + ")"
 	}
 	f, ok := a.Stdin.(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {

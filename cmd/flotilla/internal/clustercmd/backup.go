@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -27,7 +28,7 @@ another cluster. If a backup lacks records because a tiered object was missing, 
 restore do their work, name the gaps, and exit with code 6.`,
 		Example: "  flotilla backup create\n  flotilla backup restore latest orders orders-restored",
 	}, backupCreateCommand(a), backupListCommand(a), backupVerifyCommand(a), backupDeleteCommand(a),
-		backupRestoreCommand(a), resumeRetentionCommand(a))
+		backupRestoreCommand(a), backupStatusCommand(a), resumeRetentionCommand(a))
 }
 
 func backupCreateCommand(a *cli.App) *cobra.Command {
@@ -39,7 +40,10 @@ func backupCreateCommand(a *cli.App) *cobra.Command {
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.WithAdmin(func(admin *client.Admin) error {
+				stop := watchBackup(cmd.Context(), a, admin, "backing up",
+					func(p client.BackupProgress) bool { return p.Kind == "create" })
 				b, err := admin.CreateBackup(cmd.Context(), opts)
+				stop()
 				if err != nil {
 					return err
 				}
@@ -57,7 +61,23 @@ type backupReader interface {
 	VerifyBackup(ctx context.Context, id string) (client.Backup, error)
 }
 
-type storeReader struct{ store broker.ObjectStoreConfig }
+type clusterReader struct {
+	*client.Admin
+	app *cli.App
+}
+
+func (r clusterReader) VerifyBackup(ctx context.Context, id string) (client.Backup, error) {
+	stop := watchBackup(ctx, r.app, r.Admin, "verifying", func(p client.BackupProgress) bool {
+		return p.Kind == "verify" && (p.BackupID == id || strings.HasPrefix(id, client.LatestBackup))
+	})
+	defer stop()
+	return r.Admin.VerifyBackup(ctx, id)
+}
+
+type storeReader struct {
+	store broker.ObjectStoreConfig
+	app   *cli.App
+}
 
 func (r storeReader) ListBackups(ctx context.Context) (out []client.Backup, _ error) {
 	list, err := r.store.ListBackups(ctx)
@@ -68,7 +88,10 @@ func (r storeReader) ListBackups(ctx context.Context) (out []client.Backup, _ er
 }
 
 func (r storeReader) VerifyBackup(ctx context.Context, id string) (client.Backup, error) {
-	b, err := r.store.VerifyBackup(ctx, id)
+	bar := r.app.NewProgress()
+	defer bar.Stop()
+	b, err := r.store.VerifyBackupWithProgress(ctx, id,
+		func(done, total int64) { bar.Set(cli.Step{Label: "verifying", Done: done, Total: total}) })
 	return client.Backup(b), err
 }
 
@@ -80,9 +103,9 @@ func readingBackups(
 	brokercmd.RegisterObjectStore(cmd.Flags(), &store, "ask the cluster")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if store == (broker.ObjectStoreConfig{}) {
-			return a.WithAdmin(func(admin *client.Admin) error { return run(cmd.Context(), admin, args) })
+			return a.WithAdmin(func(admin *client.Admin) error { return run(cmd.Context(), clusterReader{admin, a}, args) })
 		}
-		err := run(cmd.Context(), storeReader{store}, args)
+		err := run(cmd.Context(), storeReader{store, a}, args)
 		if errors.Is(err, broker.ErrConfig) {
 			return cli.WithCode(cli.ExitUsage, err)
 		}
@@ -149,7 +172,10 @@ func backupRestoreCommand(a *cli.App) *cobra.Command {
 		Args:    cli.ExactArgs("BACKUP", "TOPIC", "NEW-TOPIC"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.WithAdmin(func(admin *client.Admin) error {
+				stop := watchBackup(cmd.Context(), a, admin, "restoring",
+					func(p client.BackupProgress) bool { return p.Kind == "restore" && p.Topic == args[2] })
 				b, err := admin.RestoreTopicFrom(cmd.Context(), args[0], args[1], args[2])
+				stop()
 				if err != nil {
 					return err
 				}

@@ -1,9 +1,12 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -63,7 +66,11 @@ type (
 
 func brokerSettings(ctx context.Context, a *cli.App, broker int32, set map[string]string, unset []string) error {
 	return a.WithAdmin(func(admin *client.Admin) error {
-		if len(set) > 0 || len(unset) > 0 {
+		var before client.BrokerSettings
+		alters := len(set) > 0 || len(unset) > 0
+		if alters {
+			before, _ = cli.Before(ctx, a,
+				func(ctx context.Context) (client.BrokerSettings, error) { return admin.BrokerSettings(ctx, broker) })
 			if err := admin.AlterBrokerSettings(ctx, broker, set, unset); err != nil {
 				return err
 			}
@@ -77,8 +84,46 @@ func brokerSettings(ctx context.Context, a *cli.App, broker int32, set map[strin
 			view.Settings = append(view.Settings, brokerSettingJSON{Key: s.Key, Value: s.Value, Source: string(s.Source),
 				Fixed: s.Fixed, Documentation: s.Documentation})
 		}
-		return a.Emit(view, func(w io.Writer) { writeBrokerSettings(w, view) })
+		if !alters {
+			return a.Emit(view, func(w io.Writer) { writeBrokerSettings(w, view) })
+		}
+		keys := slices.AppendSeq(slices.Clone(unset), maps.Keys(set))
+		return a.Emit(view, func(w io.Writer) { writeSettingChanges(w, broker, keys, before, got) })
 	})
+}
+
+// writeSettingChanges compares the effective values of keys on one broker. before is empty if it could not be read.
+func writeSettingChanges(w io.Writer, broker int32, keys []string, before, after client.BrokerSettings) {
+	values := func(of client.BrokerSettings) map[string]string {
+		if len(of.Settings) == 0 {
+			return nil
+		}
+		values := map[string]string{}
+		for _, s := range of.Settings {
+			if slices.Contains(keys, s.Key) {
+				values[s.Key] = fmt.Sprintf("%s (%s)", cmp.Or(s.Value, "none"), s.Source)
+			}
+		}
+		return values
+	}
+	was, is, subject := values(before), values(after), fmt.Sprint("the settings of broker ", broker)
+	if broker < 0 {
+		subject = "the cluster's settings"
+	}
+	var overridden []string
+	for _, s := range after.Settings {
+		if broker < 0 && s.Source == client.SourceOneBroker && slices.Contains(keys, s.Key) {
+			overridden = append(overridden, s.Key)
+			delete(was, s.Key)
+			delete(is, s.Key)
+		}
+	}
+	if len(overridden) < len(keys) {
+		cli.WriteChanges(w, subject, was, is)
+	}
+	for _, key := range overridden {
+		cli.Printf(w, "applied %s to the cluster, but broker %d keeps its own value\n", key, after.Broker)
+	}
 }
 
 func writeBrokerSettings(w io.Writer, b *brokerSettingsJSON) {

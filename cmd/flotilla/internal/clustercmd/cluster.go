@@ -161,7 +161,7 @@ func decommission(ctx context.Context, a *cli.App, admin *client.Admin, id int32
 	}
 	state := "draining"
 	if wait {
-		if err := waitDrained(ctx, a, admin, id); err != nil {
+		if err := waitDrained(ctx, a, admin, id, left); err != nil {
 			return err
 		}
 		left, state = 0, "drained"
@@ -175,10 +175,12 @@ func decommission(ctx context.Context, a *cli.App, admin *client.Admin, id int32
 	})
 }
 
-func waitDrained(ctx context.Context, a *cli.App, admin *client.Admin, id int32) error {
-	tick := time.NewTicker(drainPollInterval)
-	defer tick.Stop()
-	for shown := int32(-1); ; {
+// waitDrained shows how many of the broker's replicas have moved. toMove is their number at the start.
+func waitDrained(ctx context.Context, a *cli.App, admin *client.Admin, id int32, toMove int) error {
+	bar := a.NewProgress()
+	defer bar.Stop()
+	step := cli.Step{Label: fmt.Sprint("draining broker ", id), Noun: "replica", Total: int64(toMove)}
+	for explained := false; ; {
 		s, err := admin.Status(ctx)
 		if err != nil {
 			return err
@@ -198,18 +200,16 @@ func waitDrained(ctx context.Context, a *cli.App, admin *client.Admin, id int32)
 			if b.State == client.BrokerDrained {
 				return nil
 			}
-			if b.Replicas != shown {
-				shown = b.Replicas
-				fmt.Fprintf(a.Stderr, "%s left on broker %d\n", cli.Count(int(shown), "replica"), id)
-				if shown == 0 {
-					fmt.Fprintln(a.Stderr, "it remains a metadata voter until the other brokers form a quorum without it")
-				}
+			step.Total = max(step.Total, int64(b.Replicas))
+			step.Done = step.Total - int64(b.Replicas)
+			if b.Replicas == 0 && !explained && a.Output == cli.OutputText {
+				explained = true
+				fmt.Fprintf(bar, "broker %d remains a metadata voter until the other brokers form a quorum without it\n", id)
 			}
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return ctx.Err()
+		bar.Set(step)
+		if err := cli.Pause(ctx, drainPollInterval); err != nil {
+			return err
 		}
 	}
 }

@@ -99,7 +99,8 @@ func reportHealth(a *cli.App, all []BrokerHealth, condition string) error {
 		}
 	})
 	if err == nil && passed < len(all) {
-		err = cli.WithCode(cli.ExitUnhealthy, fmt.Errorf("%d of %d broker(s) %s", passed, len(all), condition))
+		err = cli.WithCode(cli.ExitUnhealthy,
+			fmt.Errorf("%d of %s %s", passed, cli.Count(len(all), "broker"), condition))
 	}
 	return err
 }

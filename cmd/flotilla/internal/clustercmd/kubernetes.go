@@ -45,7 +45,7 @@ does not block other changes during an outage.`,
 				return checkDrained(&s, from, to, command)
 			})
 			if err != nil {
-				return fmt.Errorf("refusing to scale from %d to %d brokers: %w", from, to, err)
+				return fmt.Errorf("refusing to scale from %d to %s: %w", from, cli.Count(int(to), "broker"), err)
 			}
 			return nil
 		},

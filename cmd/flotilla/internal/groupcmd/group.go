@@ -208,5 +208,10 @@ func EmitResets(a *cli.App, list []client.OffsetReset, executed bool) error {
 	return a.Emit(struct {
 		Executed bool              `json:"executed"`
 		Resets   []OffsetResetJSON `json:"resets"`
-	}{executed, resets}, func(w io.Writer) { WriteResets(w, resets, executed) })
+	}{executed, resets}, func(w io.Writer) {
+		WriteResets(w, resets, executed)
+		if executed {
+			cli.Printf(w, "reset the offsets of %s\n", cli.Count(len(resets), "partition"))
+		}
+	})
 }

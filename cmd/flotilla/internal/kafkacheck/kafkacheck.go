@@ -68,11 +68,11 @@ func writeKafkaReport(w io.Writer, addr string, r *kafkaReport) {
 	}
 	cli.Printf(
 		w,
-		"Kafka at %s: brokers: %d, topics: %d with %d partitions, groups: %d\n",
+		"Kafka at %s: brokers: %d, topics: %d with %s, groups: %d\n",
 		addr,
 		r.Brokers,
 		len(r.Topics),
-		partitions,
+		cli.Count(partitions, "partition"),
 		len(r.Groups),
 	)
 	for _, name := range slices.Sorted(maps.Keys(r.Features)) {

@@ -136,8 +136,8 @@ func writeFindings(w io.Writer, r *raftlog.Report) {
 		fmt.Fprintf(w, "  corruption: %s, byte %d: %s\n", d.File, d.Position, d.Reason)
 	}
 	if t := r.TornTail; t != nil {
-		fmt.Fprintf(w, "  interrupted write: %s, byte %d, %d bytes: %s; the next start truncates it\n", t.File, t.Position,
-			t.Bytes, t.Reason)
+		fmt.Fprintf(w, "  interrupted write: %s, byte %d, %s: %s; the next start truncates it\n", t.File, t.Position,
+			cli.Count64(t.Bytes, "byte"), t.Reason)
 	}
 	for _, f := range r.Leftovers {
 		fmt.Fprintf(w, "  left over: %s; the next start removes it\n", f)
@@ -220,7 +220,7 @@ func WriteEntry(w io.Writer, e *DumpedEntry) {
 			fmt.Fprint(w, "  in a transaction")
 		}
 		if n := int64(b.LastOffset-b.BaseOffset) + 1; int64(b.Records) < n {
-			fmt.Fprintf(w, "  compacted: %d of %d records are left", b.Records, n)
+			fmt.Fprintf(w, "  compacted: %d of %s left", b.Records, cli.Count64(n, "record"))
 		}
 		if !b.Accepted {
 			fmt.Fprint(w, "  DEAD: its base offset did not match, no reader sees it")

@@ -46,7 +46,7 @@ func inspectAll(root string, inspect inspectFunc) error {
 		w.note(root, w.walk(vfs.OS(), root, 0))
 	}
 	if w.damaged > 0 {
-		w.damage(fmt.Errorf("%d of %d log(s) corrupt", w.damaged, w.logs))
+		w.damage(fmt.Errorf("%d of %s corrupt", w.damaged, cli.Count(w.logs, "log")))
 	}
 	if w.logs == 0 && len(w.errs) == 0 {
 		return cli.WithCode(cli.ExitNotFound, fmt.Errorf("%s: no log here or below", root))

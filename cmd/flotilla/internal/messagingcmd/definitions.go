@@ -2,6 +2,7 @@ package messagingcmd
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -78,7 +79,11 @@ not be carried over. An import deletes nothing and can be repeated. A malformed 
 			return cli.WithCode(cli.ExitUsage, err)
 		}
 		return a.WithAdmin(func(admin *client.Admin) error {
+			// The import is one request, so only its elapsed time is known.
+			stop := a.Watch(cmd.Context(), cli.Step{Label: "importing definitions"},
+				func(context.Context) (cli.Step, bool) { return cli.Step{}, false })
 			report, err := admin.ImportDefinitions(cmd.Context(), file, o)
+			stop()
 			if err == nil {
 				err = a.Emit(report, func(w io.Writer) { writeImport(w, report, o.DryRun) })
 			}

@@ -83,7 +83,10 @@ func (p *promotion) promote(ctx context.Context, admin *client.Admin, name strin
 		return emitMirror(p.app, "canceled the switchover of", m)
 	}
 	view := mirrorToJSON(m)
-	return p.app.Emit(view, func(w io.Writer) { writeMirrors(w, []mirrorJSON{view}, true) })
+	return p.app.Emit(view, func(w io.Writer) {
+		cli.Printf(w, "promoted mirror %s: its topics are writable\n", name)
+		writeMirrors(w, []mirrorJSON{view}, true)
+	})
 }
 
 type promotionCheckJSON struct {

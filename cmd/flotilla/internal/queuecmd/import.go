@@ -53,7 +53,9 @@ func queueImportCommand(a *cli.App) *cobra.Command {
 			}
 			o.vhost = cmp.Or(o.vhost, vhost)
 			return a.WithAdmin(func(admin *client.Admin) error {
-				report, err := importQueues(cmd.Context(), admin, source, args[1:], o)
+				bar := a.NewProgress()
+				report, err := importQueues(cmd.Context(), admin, source, args[1:], o, bar)
+				bar.Stop()
 				return errors.Join(err, a.Emit(report, func(w io.Writer) { writeImported(w, report) }))
 			})
 		},
@@ -88,7 +90,7 @@ func sourceURL(text, passwordFile string) (source, vhost string, _ error) {
 }
 
 func importQueues(
-	ctx context.Context, admin *client.Admin, source string, queues []string, o importOptions,
+	ctx context.Context, admin *client.Admin, source string, queues []string, o importOptions, bar *cli.Progress,
 ) ([]importedQueue, error) {
 	report := []importedQueue{}
 	properties := amqp.NewConnectionProperties()
@@ -105,7 +107,9 @@ func importQueues(
 		store := func(ctx context.Context, messages []client.ImportedMessage) ([]bool, error) {
 			return admin.ImportMessages(ctx, o.vhost, cmp.Or(o.to, queue), messages)
 		}
-		result, err := queueimport.Move(ctx, conn, queue, store)
+		result, err := queueimport.Move(ctx, conn, queue, store, func(moved, total int) {
+			bar.Set(cli.Step{Label: "moving " + queue, Noun: "message", Done: int64(moved), Total: int64(total)})
+		})
 		report = append(report, importedQueue{queue, result})
 		if e, refused := errors.AsType[*amqp.Error](err); refused && e.Code == amqp.NotFound {
 			err = cli.WithCode(cli.ExitNotFound, err)

@@ -22,6 +22,9 @@ const (
 // Target stores messages, as client.Admin.ImportMessages does.
 type Target func(context.Context, []client.ImportedMessage) (stored []bool, err error)
 
+// Progress is told after each batch how many messages are moved, and how many were ready at first.
+type Progress func(moved, total int)
+
 // Result counts what Move has done, also if it has failed.
 type Result struct {
 	// Moved counts the messages that the target has stored.
@@ -31,8 +34,8 @@ type Result struct {
 }
 
 // Move moves the messages that are ready in a queue when it begins, in order. It acknowledges each only after the
-// target has stored it. If ctx ends, it still stores the messages that it has read.
-func Move(ctx context.Context, conn *amqp.Connection, queue string, to Target) (Result, error) {
+// target has stored it. If ctx ends, it still stores the messages that it has read. progress may be nil.
+func Move(ctx context.Context, conn *amqp.Connection, queue string, to Target, progress Progress) (Result, error) {
 	if _, err := to(ctx, nil); err != nil {
 		return Result{}, err
 	}
@@ -40,7 +43,7 @@ func Move(ctx context.Context, conn *amqp.Connection, queue string, to Target) (
 	if err != nil {
 		return Result{}, sourceError(err)
 	}
-	m := &mover{from: from, to: to}
+	m := &mover{from: from, to: to, progress: progress}
 	err = m.run(ctx)
 	if m.unconfirmed > 0 {
 		from.awaitAcknowledgements()
@@ -59,9 +62,10 @@ func Move(ctx context.Context, conn *amqp.Connection, queue string, to Target) (
 func sourceError(err error) error { return fmt.Errorf("read from the source: %w", err) }
 
 type mover struct {
-	from   *source
-	to     Target
-	result Result
+	from     *source
+	to       Target
+	progress Progress
+	result   Result
 	// unconfirmed counts the stored messages whose acknowledgements the source may not have received.
 	unconfirmed int
 }
@@ -86,6 +90,9 @@ func (m *mover) run(ctx context.Context) error {
 		}
 		if err := m.store(context.WithoutCancel(ctx), b); err != nil {
 			return err
+		}
+		if m.progress != nil {
+			m.progress(m.result.Moved, m.result.Moved+max(m.from.remaining, 0))
 		}
 		if readErr != nil {
 			return readErr

@@ -31,6 +31,7 @@ type ConsumeOptions struct {
 	rack           string
 	decode         bool
 	readable       bool
+	filters        []string
 
 	decodeSet bool
 	Start     StartAt
@@ -46,6 +47,8 @@ partitions without a committed offset. Partitions added later are always read fr
 records, or never (Ctrl-C then exits normally). While records cannot be read, the command retries,
 and prints the reason to standard error every 10 s.
 
+` + filterHelp + `
+
 Group offsets are committed only for printed records, every --commit-interval and on exit. Delivery
 is at least once: records may be printed again after a crash.
 
@@ -59,6 +62,7 @@ const consumeExample = `  flotilla consume orders --from latest
   flotilla consume orders --partitions 3 --from offset:1000 --until count:50
   flotilla consume orders --from time:2026-01-31T12:00:00Z --until end -o json
   flotilla consume orders --from last:10 --until end
+  flotilla consume orders --filter .customer.name=ada --filter header:region=eu --until end
   flotilla consume orders --group billing`
 
 // PollInterval is how long a consumer that is to stop at an end waits for records, before it looks whether it has
@@ -75,6 +79,9 @@ func ConsumeCommand(a *cli.App) *cobra.Command {
 		Args:        cli.ExactArgs("TOPIC"),
 		Annotations: map[string]string{cli.AnnotationFormats: cli.OutputRaw},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := cli.RefuseEmpty(cmd, "filter"); err != nil {
+				return err
+			}
 			o.decodeSet = cmd.Flags().Changed("decode")
 			return runConsume(cmd.Context(), a, args[0], o)
 		},
@@ -94,6 +101,8 @@ func ConsumeCommand(a *cli.App) *cobra.Command {
 		"print keys and values that have a schema ID as JSON; the default for plain output to a terminal")
 	fs.BoolVar(&o.readable, "readable", false,
 		"like --decode, with Avro's decimals, dates, times, durations and UUIDs as text")
+	fs.StringArrayVar(&o.filters, "filter", nil, "print only records that match; may be repeated; see above")
+	cli.CLIOnly(cmd, "filter") // a forgotten filter would make a group skip records
 	fs.BoolVar(&o.committed, "read-committed", false,
 		"read only committed records: wait for open transactions and skip aborted ones")
 	fs.StringVar(&o.rack, "rack", "", "rack or zone of this consumer: read from replicas in it where possible")
@@ -158,6 +167,10 @@ func runConsume(ctx context.Context, a *cli.App, topic string, o ConsumeOptions)
 	if err := o.parse(); err != nil {
 		return err
 	}
+	filters, err := parseFilters(o.filters)
+	if err != nil {
+		return err
+	}
 	WarnAboutTime(a, "--from", o.from)
 	out, err := NewRecordWriter(a, o.format)
 	if err != nil {
@@ -174,6 +187,7 @@ func runConsume(ctx context.Context, a *cli.App, topic string, o ConsumeOptions)
 			return err
 		}
 		decodeWith(ctx, a, c.Admin(), out, o)
+		filterWith(ctx, a, c.Admin(), out, filters)
 		err = Pump(ctx, source, out, o.count)
 		closing = source.Close()
 		return err
@@ -267,7 +281,8 @@ type RecordSource interface {
 	Close() error
 }
 
-// Pump moves records from the source to out until the source is finished, or until limit records (0: no limit).
+// Pump moves records from the source to out until the source is finished, or until it has printed limit records
+// (0: no limit). The source is also told of the records that a filter skips, up to the last one that is printed.
 func Pump(ctx context.Context, source RecordSource, out *RecordWriter, limit int64) error {
 	var printed int64
 	for {
@@ -279,14 +294,15 @@ func Pump(ctx context.Context, source RecordSource, out *RecordWriter, limit int
 		if err != nil {
 			return err
 		}
-		if limit > 0 && printed+int64(len(records)) > limit {
-			records = records[:limit-printed]
-		}
-		if err := out.Write(records); err != nil {
+		matches, read, err := out.selected(records, max(limit-printed, 0))
+		if err != nil {
 			return err
 		}
-		printed += int64(len(records))
-		if err := source.Printed(ctx, records); err != nil {
+		if err := out.Write(matches); err != nil {
+			return err
+		}
+		printed += int64(len(matches))
+		if err := source.Printed(ctx, read); err != nil {
 			return err
 		}
 		if limit > 0 && printed == limit {
@@ -388,6 +404,8 @@ type RecordWriter struct {
 	w      *bufio.Writer
 	append func(dst []byte, r *Consumed) ([]byte, error)
 	buf    []byte
+	// matches selects the records that Pump prints. nil selects all.
+	matches func(*client.Record) (bool, error)
 }
 
 func NewRecordWriter(a *cli.App, format string) (*RecordWriter, error) {

@@ -7,15 +7,12 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"os"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
-	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
@@ -308,13 +305,15 @@ func RunProduce(ctx context.Context, a *cli.App, topic string, o ProduceOptions)
 		if err != nil {
 			return cli.WithCode(cli.ExitUsage, err)
 		}
-		bar := newProgress(a, o, size)
+		bar := a.NewProgress()
 		run := &produceRun{
 			producer: p, toRecord: limitRecords(toRecord, maxBytes, compression), skip: o.OnError == onErrorSkip,
-			stderr:  a.Stderr,
+			stderr:  bar,
 			maxLine: int(o.MaxLine), fromLine: o.FromLine,
 		}
-		return finishProduce(a, topic, run, run.run(ctx, bar.wrap(in)), bar)
+		err = run.run(ctx, withProgress(a, o, bar, in, size))
+		bar.Stop()
+		return finishProduce(a, topic, run, err)
 	})
 }
 
@@ -357,8 +356,7 @@ func limitRecords(toRecord makeRecord, maxBytes int, c record.Compression) makeR
 }
 
 // finishProduce prints the summary, whatever happened.
-func finishProduce(a *cli.App, topic string, run *produceRun, err error, bar *progress) error {
-	bar.done()
+func finishProduce(a *cli.App, topic string, run *produceRun, err error) error {
 	s := run.summary(topic)
 	printErr := a.Emit(s, func(w io.Writer) {
 		fmt.Fprintf(w, "produced %s (%s) to %s in %.1f s: %s records/s, %s/s\n", cli.Count64(s.Records, "record"),
@@ -372,32 +370,22 @@ func finishProduce(a *cli.App, topic string, run *produceRun, err error, bar *pr
 	return errors.Join(err, printErr)
 }
 
-// progress is a progress bar of the input read, or nothing.
-type progress struct {
-	bar *progressbar.ProgressBar
+// inputProgress counts the bytes of the input as they are read.
+type inputProgress struct {
+	bar  *cli.Progress
+	step cli.Step
 }
 
-// newProgress shows a bar only to people: on a terminal, and in text output.
-func newProgress(a *cli.App, o ProduceOptions, size int64) *progress {
-	f, ok := a.Stderr.(*os.File)
-	if o.noProgress || a.Output != cli.OutputText || !ok || !term.IsTerminal(int(f.Fd())) {
-		return &progress{}
-	}
-	return &progress{bar: progressbar.NewOptions64(size,
-		progressbar.OptionSetWriter(f), progressbar.OptionSetDescription("producing"), progressbar.OptionShowBytes(true),
-		progressbar.OptionThrottle(100*time.Millisecond), progressbar.OptionClearOnFinish(), progressbar.OptionSetWidth(30),
-	)}
+func (p *inputProgress) Write(read []byte) (int, error) {
+	p.step.Done += int64(len(read))
+	p.bar.Set(p.step)
+	return len(read), nil
 }
 
-func (p *progress) wrap(in io.Reader) io.Reader {
-	if p.bar == nil {
+// withProgress shows a bar only on a terminal, since the input may be a stream without an end.
+func withProgress(a *cli.App, o ProduceOptions, bar *cli.Progress, in io.Reader, size int64) io.Reader {
+	if o.noProgress || !cli.IsTerminal(a.Stderr) {
 		return in
 	}
-	return io.TeeReader(in, p.bar)
-}
-
-func (p *progress) done() {
-	if p.bar != nil {
-		_ = p.bar.Finish()
-	}
+	return io.TeeReader(in, &inputProgress{bar: bar, step: cli.Step{Label: "producing", Total: size}})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 	"github.com/flotilla-log/flotilla/proto/schema"
+	"github.com/flotilla-log/flotilla/proto/schema/pubsubschema"
 	"github.com/flotilla-log/flotilla/proto/schema/schemaid"
 )
 
@@ -32,10 +33,12 @@ type schemaDecoder struct {
 	cache             map[scopedID]cachedSchema
 }
 
-// scopedID is a schema ID with the subject of its topic, which selects the context.
+// scopedID is a schema ID with the subject of its topic, which selects the context. If version is set, it is
+// that version of a Pub/Sub schema's subject instead.
 type scopedID struct {
 	schemaid.ID
 	subject string
+	version int32
 }
 
 type cachedSchema struct {
@@ -78,30 +81,43 @@ func (p *decodedPart) or(stored []byte) []byte {
 	return p.Data
 }
 
+// schemaOf returns false for a key or value that names no schema.
+func schemaOf(r *Consumed, data []byte, headerKey string) (scopedID, schemaid.Frame, bool) {
+	header := func(name string) (last []byte) {
+		for _, h := range r.Headers {
+			if h.Key == name {
+				last = h.Value
+			}
+		}
+		return last
+	}
+	scope := r.Topic + "-value"
+	if headerKey == schemaid.KeyHeader {
+		scope = r.Topic + "-key"
+	} else if subject, version, ok := pubsubschema.OfBinary(header); ok {
+		return scopedID{subject: subject, version: version}, schemaid.Frame{}, true
+	}
+	frame, err := schemaid.Parse(data, header(headerKey))
+	return scopedID{ID: frame.ID, subject: scope}, frame, err == nil && frame.ID != (schemaid.ID{})
+}
+
 // decode returns nil for data that has no schema, or does not match it.
 func (d *schemaDecoder) decode(ctx context.Context, r *Consumed, data []byte, headerKey string) (*decodedPart, error) {
-	var header []byte
-	for _, h := range r.Headers {
-		if h.Key == headerKey {
-			header = h.Value
-		}
-	}
-	frame, err := schemaid.Parse(data, header)
-	if data == nil || err != nil || frame.ID == (schemaid.ID{}) || d.gaveUp {
+	id, frame, ok := schemaOf(r, data, headerKey)
+	if data == nil || !ok || d.gaveUp {
 		return nil, nil
 	}
-	subject := r.Topic + "-value"
-	if headerKey == schemaid.KeyHeader {
-		subject = r.Topic + "-key"
-	}
-	s := d.lookUp(ctx, scopedID{frame.ID, subject})
-	if s.err != nil && !client.IsSchemaNotFound(s.err) && !errors.Is(s.err, schema.ErrInvalid) {
+	s := d.lookUp(ctx, id)
+	// Any producer can name any subject in a Pub/Sub header, so a refusal of that subject must not stop the command.
+	refused := errors.Is(s.err, client.CodeInvalidRequest) || errors.Is(s.err, client.CodeClusterNotAuthorized)
+	unusable := client.IsSchemaNotFound(s.err) || errors.Is(s.err, schema.ErrInvalid) || id.version != 0 && refused
+	if s.err != nil && !unusable {
 		if d.requested {
 			return nil, s.err
 		}
 		d.gaveUp = !errors.Is(s.err, client.CodeClusterNotAuthorized)
 	}
-	text, err := s.toJSON(frame, d.readable)
+	text, err := s.toJSON(data, frame, id.version != 0, d.readable)
 	if err == nil {
 		return &decodedPart{SchemaID: s.id, Data: text}, nil
 	}
@@ -117,9 +133,12 @@ func (d *schemaDecoder) lookUp(ctx context.Context, id scopedID) cachedSchema {
 		return s
 	}
 	var found client.ResolvedSchema
-	if id.HasGUID {
+	switch {
+	case id.version != 0:
+		found, s.err = d.revision(ctx, id)
+	case id.HasGUID:
 		found, s.err = d.admin.SchemaByGUID(ctx, id.GUID)
-	} else {
+	default:
 		found, s.err = d.admin.SchemaInScope(ctx, id.subject, id.Number)
 	}
 	s.id = found.ID
@@ -131,13 +150,25 @@ func (d *schemaDecoder) lookUp(ctx context.Context, id scopedID) cachedSchema {
 	return s
 }
 
-func (s cachedSchema) toJSON(frame schemaid.Frame, readable bool) ([]byte, error) {
+// revision fetches a Pub/Sub schema. Messages outlive a deleted revision, so soft-deleted versions count.
+func (d *schemaDecoder) revision(ctx context.Context, id scopedID) (client.ResolvedSchema, error) {
+	v, err := d.admin.SchemaVersion(ctx, id.subject, id.version, true)
+	if err != nil {
+		return client.ResolvedSchema{}, err
+	}
+	return d.admin.SchemaInScope(ctx, id.subject, v.ID)
+}
+
+// toJSON decodes the payload in frame, or all of data if it is a Pub/Sub message, which has no frame.
+func (s cachedSchema) toJSON(data []byte, frame schemaid.Frame, pubSub, readable bool) (_ []byte, err error) {
 	if s.err != nil {
 		return nil, s.err
 	}
-	payload, indexes, err := frame.Payload(s.Type() == schema.Protobuf)
-	if err != nil {
-		return nil, err
+	payload, indexes := data, []int(nil)
+	if !pubSub {
+		if payload, indexes, err = frame.Payload(s.Type() == schema.Protobuf); err != nil {
+			return nil, err
+		}
 	}
 	if readable {
 		return s.ToReadableJSON(payload, indexes)

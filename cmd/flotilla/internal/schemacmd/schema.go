@@ -61,12 +61,19 @@ func schemaRegisterCommand(a *cli.App) *cobra.Command {
 			return err
 		}
 		return a.WithAdmin(func(admin *client.Admin) error {
+			latest, known := cli.Before(cmd.Context(), a, func(ctx context.Context) (client.SchemaVersion, error) {
+				return admin.SchemaVersion(ctx, args[0], client.LatestSchema, false)
+			})
 			v, err := admin.RegisterSchema(cmd.Context(), client.SchemaSpec{Subject: args[0], Schema: s, Normalize: *normalize})
 			if err != nil {
 				return err
 			}
 			return a.Emit(viewSchema(v), func(w io.Writer) {
-				fmt.Fprintf(w, "%s version %d has ID %d\n", v.Subject, v.Version, v.ID)
+				did := "registered"
+				if known && v.Version <= latest.Version {
+					did = "nothing changed"
+				}
+				fmt.Fprintf(w, "%s: %s version %d has ID %d\n", did, v.Subject, v.Version, v.ID)
 			})
 		})
 	}

@@ -3,6 +3,8 @@ package schemacmd
 import (
 	"cmp"
 	"context"
+	"io"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -40,15 +42,45 @@ func schemaConfigCommand(a *cli.App) *cobra.Command {
 			change.Set.ValidateFields = validate
 		}
 		return a.WithAdmin(func(admin *client.Admin) error {
-			if change != (client.SchemaConfigChange{}) {
-				if err := admin.AlterSchemaConfig(ctx, subject, change); err != nil {
-					return err
-				}
+			if change == (client.SchemaConfigChange{}) {
+				return showSchemaConfig(ctx, a, admin, subject)
 			}
-			return showSchemaConfig(ctx, a, admin, subject)
+			return alterSchemaConfig(ctx, a, admin, subject, change)
 		})
 	}
 	return cmd
+}
+
+// alterSchemaConfig prints the subject's own settings that changed, and as JSON all of its effective settings.
+func alterSchemaConfig(
+	ctx context.Context, a *cli.App, admin *client.Admin, subject string, change client.SchemaConfigChange,
+) error {
+	own := func(ctx context.Context) (map[string]string, error) {
+		c, _, err := admin.SchemaConfig(ctx, subject)
+		if err != nil {
+			return nil, err
+		}
+		values := map[string]string{"compatibility": c.Compatibility, "mode": c.Mode, "alias": c.Alias,
+			"compatibility-policy": c.CompatibilityPolicy}
+		if c.ValidateFields != nil {
+			values["validate-fields"] = strconv.FormatBool(*c.ValidateFields)
+		}
+		return values, nil
+	}
+	before, _ := cli.Before(ctx, a, own)
+	if err := admin.AlterSchemaConfig(ctx, subject, change); err != nil {
+		return err
+	}
+	if a.Output == cli.OutputJSON {
+		return showSchemaConfig(ctx, a, admin, subject)
+	}
+	after, err := own(ctx)
+	if err != nil {
+		return err
+	}
+	return a.Say(func(w io.Writer) {
+		cli.WriteChanges(w, "the settings of "+cmp.Or(subject, "the schema registry"), before, after)
+	})
 }
 
 func showSchemaConfig(ctx context.Context, a *cli.App, admin *client.Admin, subject string) error {

@@ -46,12 +46,20 @@ func schemaImportCommand(a *cli.App) *cobra.Command {
 			return err
 		}
 		defer source.Client.CloseIdleConnections()
-		snapshot, err := source.Read(cmd.Context())
+		bar := a.NewProgress()
+		defer bar.Stop()
+		showing := func(label, noun string) schemaimport.Progress {
+			return func(done, total int) {
+				bar.Set(cli.Step{Label: label, Noun: noun, Done: int64(done), Total: int64(total)})
+			}
+		}
+		snapshot, err := source.Read(cmd.Context(), showing("reading", "subject"))
 		if err != nil {
 			return fmt.Errorf("reading the source registry: %w", err)
 		}
 		return a.WithAdmin(func(admin *client.Admin) error {
-			report, err := schemaimport.Copy(cmd.Context(), admin, snapshot, *dryRun)
+			report, err := schemaimport.Copy(cmd.Context(), admin, snapshot, *dryRun, showing("copying", "version"))
+			bar.Stop()
 			if errors.Is(err, schemaimport.ErrConflict) {
 				err = cli.WithCode(cli.ExitRefused, err)
 			} else if err == nil && len(report.Problems) > 0 {

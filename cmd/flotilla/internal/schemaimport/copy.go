@@ -28,21 +28,27 @@ type Report struct {
 	Warnings []string `json:"warnings,omitempty"`
 }
 
+// Progress is told how many subjects are read, or how many versions are copied. Calls may overlap.
+type Progress func(done, total int)
+
 var importMode = client.SchemaConfigChange{Set: client.SchemaConfig{Mode: "IMPORT"}, Force: true}
 
 type copier struct {
 	Report
-	admin *client.Admin
+	admin    *client.Admin
+	progress Progress
 }
 
 // Copy adds what the cluster lacks. The subjects that it changes are in the mode IMPORT until the end, so after an
 // interruption they refuse ordinary registrations until Copy has run again.
-func Copy(ctx context.Context, admin *client.Admin, subjects []Subject, dryRun bool) (Report, error) {
+func Copy(
+	ctx context.Context, admin *client.Admin, subjects []Subject, dryRun bool, progress Progress,
+) (Report, error) {
 	p, err := newPlan(ctx, admin, subjects)
 	if err != nil || len(p.conflicts) > 0 {
 		return Report{Problems: p.conflicts}, cmp.Or(err, ErrConflict)
 	}
-	c := copier{admin: admin, Report: Report{Present: p.present}}
+	c := copier{admin: admin, progress: progress, Report: Report{Present: p.present}}
 	for _, s := range subjects {
 		for _, problem := range s.problems {
 			c.Problems = append(c.Problems, s.title()+": "+problem)
@@ -87,7 +93,8 @@ func (c *copier) copyVersions(ctx context.Context, p plan) error {
 		}
 	}
 	refused := highestIDs{}
-	for _, v := range p.register {
+	for i, v := range p.register {
+		c.progress(i, len(p.register))
 		_, err := c.admin.RegisterSchema(ctx,
 			client.SchemaSpec{Subject: v.Subject, Schema: v.Schema, Version: v.Version, ID: v.ID, GUID: v.GUID})
 		if err == nil {

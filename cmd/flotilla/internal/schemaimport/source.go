@@ -47,7 +47,7 @@ type Subject struct {
 }
 
 // Read loads the whole registry.
-func (s *Source) Read(ctx context.Context) ([]Subject, error) {
+func (s *Source) Read(ctx context.Context, progress Progress) ([]Subject, error) {
 	names, err := list[string](ctx, s, "/subjects?deleted=true")
 	if err != nil {
 		return nil, err
@@ -60,9 +60,14 @@ func (s *Source) Read(ctx context.Context) ([]Subject, error) {
 	subjects := make([]Subject, len(names))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(Readers)
+	var read atomic.Int64
 	for i, name := range names {
 		subjects[i].name = name
-		group.Go(func() error { return s.readSubject(ctx, &subjects[i]) })
+		group.Go(func() error {
+			err := s.readSubject(ctx, &subjects[i])
+			progress(int(read.Add(1)), len(names))
+			return err
+		})
 	}
 	return subjects, group.Wait()
 }

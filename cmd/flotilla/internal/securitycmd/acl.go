@@ -109,7 +109,7 @@ func aclListCommand(a *cli.App) *cobra.Command {
 		Example: "  flotilla acl list\n  flotilla acl list --principal User:alice -o json",
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return eachACL(a, &o,
+			return eachACL(a, &o, writeACLs,
 				func(admin *client.Admin, f client.ACL) ([]client.ACL, error) { return admin.ListACLs(cmd.Context(), f) })
 		},
 	}
@@ -141,7 +141,7 @@ func aclAddCommand(a *cli.App) *cobra.Command {
 					list[i].Host = "*"
 				}
 			}
-			return a.WithAdmin(func(admin *client.Admin) error { return admin.CreateACLs(cmd.Context(), list...) })
+			return a.WithAdmin(func(admin *client.Admin) error { return addACLs(cmd.Context(), a, admin, list) })
 		},
 	}
 	o.register(cmd.Flags())
@@ -164,7 +164,7 @@ func aclRemoveCommand(a *cli.App) *cobra.Command {
 			if o.principal == "" && len(o.entries()) == 0 {
 				return cli.UsageErrorf("--principal or a resource is required: an empty filter would remove all ACLs")
 			}
-			return eachACL(a, &o, func(admin *client.Admin, f client.ACL) ([]client.ACL, error) {
+			return eachACL(a, &o, writeRemovedACLs, func(admin *client.Admin, f client.ACL) ([]client.ACL, error) {
 				return admin.DeleteACLs(cmd.Context(), f)
 			})
 		},
@@ -174,7 +174,9 @@ func aclRemoveCommand(a *cli.App) *cobra.Command {
 }
 
 // eachACL calls f with each filter, and prints the entries that f returns.
-func eachACL(a *cli.App, o *aclOptions, f func(*client.Admin, client.ACL) ([]client.ACL, error)) error {
+func eachACL(
+	a *cli.App, o *aclOptions, write func(io.Writer, []aclJSON), f func(*client.Admin, client.ACL) ([]client.ACL, error),
+) error {
 	return a.WithAdmin(func(admin *client.Admin) error {
 		view := []aclJSON{}
 		for _, filter := range o.filters() {
@@ -186,19 +188,21 @@ func eachACL(a *cli.App, o *aclOptions, f func(*client.Admin, client.ACL) ([]cli
 				view = append(view, aclJSON(e))
 			}
 		}
-		return a.Emit(view, func(w io.Writer) {
-			t := cli.NewTable("PRINCIPAL", "HOST", "MAY", "OPERATION", "RESOURCE", "NAME")
-			for _, e := range view {
-				may, name := "yes", e.Name
-				if e.Deny {
-					may = "no"
-				}
-				if e.Prefixed {
-					name += "..."
-				}
-				t.Row(e.Principal, e.Host, may, e.Operation, e.Resource, name)
-			}
-			t.Write(w)
-		})
+		return a.Emit(view, func(w io.Writer) { write(w, view) })
 	})
+}
+
+func writeACLs(w io.Writer, view []aclJSON) {
+	t := cli.NewTable("PRINCIPAL", "HOST", "MAY", "OPERATION", "RESOURCE", "NAME")
+	for _, e := range view {
+		may, name := "yes", e.Name
+		if e.Deny {
+			may = "no"
+		}
+		if e.Prefixed {
+			name += "..."
+		}
+		t.Row(e.Principal, e.Host, may, e.Operation, e.Resource, name)
+	}
+	t.Write(w)
 }

@@ -124,7 +124,7 @@ func quotaSetCommand(a *cli.App) *cobra.Command {
 			if len(q.Limits) == 0 {
 				return cli.UsageErrorf("no limit is named")
 			}
-			return a.WithAdmin(func(admin *client.Admin) error { return admin.AlterQuota(cmd.Context(), q) })
+			return a.WithAdmin(func(admin *client.Admin) error { return setQuota(cmd.Context(), a, admin, q) })
 		},
 	}
 	fs := cmd.Flags()
@@ -168,7 +168,7 @@ func quotaRemoveCommand(a *cli.App) *cobra.Command {
 					if len(limits) == 0 {
 						limits = slices.Sorted(maps.Keys(is.Limits))
 					}
-					return admin.AlterQuota(cmd.Context(), q, limits...)
+					return removeLimits(cmd.Context(), a, admin, is, limits)
 				}
 				return cli.WithCode(cli.ExitNotFound,
 					fmt.Errorf("there is no such quota: see 'flotilla quota list'"))

@@ -72,7 +72,10 @@ func tenantCreateCommand(a *cli.App) *cobra.Command {
 			spec := client.TenantSpec{Name: args[0], Limits: f.limits, Admin: f.admin, Password: password}
 			return a.WithAdmin(func(admin *client.Admin) error {
 				tenant, err := admin.CreateTenant(cmd.Context(), spec)
-				return emitTenant(a, tenant, err)
+				if err != nil {
+					return err
+				}
+				return a.Emit(tenantView(tenant), func(w io.Writer) { writeCreatedTenant(w, tenant) })
 			})
 		},
 	}
@@ -168,11 +171,20 @@ deletes no data and closes no connections.`,
 			return err
 		}
 		return a.WithAdmin(func(admin *client.Admin) error {
-			if _, err := findTenant(cmd.Context(), admin, args[0]); err != nil {
+			before, err := findTenant(cmd.Context(), admin, args[0])
+			if err != nil {
 				return err
 			}
 			tenant, err := admin.AlterTenant(cmd.Context(), args[0], change)
-			return emitTenant(a, tenant, err)
+			if err != nil {
+				return err
+			}
+			was, is := tenantValues(before), tenantValues(tenant)
+			if change.Password != "" {
+				key := "password of " + change.Admin
+				was[key], is[key] = "(hidden)", "(new)"
+			}
+			return a.Emit(tenantView(tenant), func(w io.Writer) { cli.WriteChanges(w, "tenant "+tenant.Name, was, is) })
 		})
 	}
 	return cmd

@@ -2,6 +2,8 @@ package securitycmd
 
 import (
 	"io"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/client"
@@ -45,6 +47,33 @@ func tenantUsage(t client.Tenant) []any {
 		of(cli.Known, t.Usage.Connections, t.Limits.Connections),
 		of(rate, t.Usage.ProduceBytesPerSecond, t.Limits.ProduceBytesPerSecond),
 		of(rate, t.Usage.FetchBytesPerSecond, t.Limits.FetchBytesPerSecond),
+	}
+}
+
+// tenantValues returns what 'tenant alter' can change, by flag. It leaves out the limits that are not set.
+func tenantValues(t client.Tenant) map[string]string {
+	values := map[string]string{}
+	if len(t.Admins) > 0 {
+		values["administrators"] = strings.Join(t.Admins, ", ")
+	}
+	add := func(flag string, limit int64, format func(int64) string) {
+		if limit != 0 {
+			values[flag] = format(limit)
+		}
+	}
+	add("partitions", t.Limits.Partitions, cli.Known)
+	add("stored-bytes", t.Limits.StoredBytes, cli.CompactIEC)
+	add("connections", t.Limits.Connections, cli.Known)
+	add("produce-bytes", t.Limits.ProduceBytesPerSecond, cli.CompactIEC)
+	add("fetch-bytes", t.Limits.FetchBytesPerSecond, cli.CompactIEC)
+	return values
+}
+
+func writeCreatedTenant(w io.Writer, t client.Tenant) {
+	cli.Printf(w, "created tenant %s\n", t.Name)
+	values := tenantValues(t)
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		cli.Printf(w, "  %s: %s\n", name, values[name])
 	}
 }
 

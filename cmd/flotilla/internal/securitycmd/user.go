@@ -79,8 +79,11 @@ cannot be retrieved later.`,
 			}
 			return a.WithAdmin(func(admin *client.Admin) error {
 				secret, err := admin.SetPasswordAndKey(cmd.Context(), args[0], password)
-				if err != nil || !key {
+				if err != nil {
 					return err
+				}
+				if !key {
+					return a.Say(func(w io.Writer) { cli.Printf(w, "set the password of user %s\n", args[0]) })
 				}
 				return a.Emit(struct {
 					ID     string `json:"access_key_id"`

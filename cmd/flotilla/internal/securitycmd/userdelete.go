@@ -38,14 +38,14 @@ The ACLs of User:NAME are kept, with a warning. They apply to a certificate, a t
 // deleteUser deletes the user first and its deny entries last, so that a failure in between grants nothing.
 func deleteUser(ctx context.Context, a *cli.App, admin *client.Admin, name string, removeACLs bool) error {
 	if name == "*" { // the ACLs of User:* are those of all users
-		return admin.DeleteUser(ctx, name)
+		return reportDeleted(a, name, admin.DeleteUser(ctx, name))
 	}
 	principal := "User:" + name
 	acls, err := admin.ListACLs(ctx, client.ACL{Principal: principal})
 	if err != nil {
 		return err
 	}
-	err = admin.DeleteUser(ctx, name)
+	err = reportDeleted(a, name, admin.DeleteUser(ctx, name))
 	if e, ok := errors.AsType[*client.Error](err); ok && e.Code == client.CodeUnknownUser && removeACLs && len(acls) > 0 {
 		err = nil
 	}
@@ -65,6 +65,14 @@ func deleteUser(ctx context.Context, a *cli.App, admin *client.Admin, name strin
 	}
 	cli.Printf(a.Stderr, "flotilla: warning: %s\n", warning)
 	return nil
+}
+
+// reportDeleted says that the user is deleted, unless the deletion returned an error.
+func reportDeleted(a *cli.App, name string, err error) error {
+	if err != nil {
+		return err
+	}
+	return a.Say(func(w io.Writer) { cli.Printf(w, "deleted user %s\n", name) })
 }
 
 func removeACLsOf(ctx context.Context, a *cli.App, admin *client.Admin, principal string) error {

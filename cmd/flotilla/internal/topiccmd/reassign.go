@@ -1,11 +1,13 @@
 package topiccmd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -14,24 +16,32 @@ import (
 )
 
 func topicReassignCommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
+	var wait bool
+	cmd := &cobra.Command{
 		Use:   "reassign [TOPIC/PARTITION=BROKER,... | TOPIC/PARTITION=cancel]...",
 		Short: "Reassign partition replicas, or list reassignments",
 		Long: `Reassign partitions to the given brokers. The first broker becomes the preferred leader, and the
 number of replicas can change. Replicas move in the background. Without arguments, the command lists
 reassignments in progress. 'cancel' restores the previous assignment. Automatic rebalancing skips
-reassigned partitions; 'flotilla cluster rebalance' does not.`,
+reassigned partitions; 'flotilla cluster rebalance' does not.
+
+Without other arguments, --wait shows a progress bar until no reassignment is left, regardless of
+--timeout.`,
 		Example: `  flotilla topic reassign orders/0=4,5,6 orders/1=5,6,4
   flotilla topic reassign
+  flotilla topic reassign --wait
   flotilla topic reassign orders/0=cancel`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			targets, err := parseTargets(args)
 			if err != nil {
 				return err
 			}
+			if wait && len(targets) > 0 {
+				return cli.UsageErrorf("--wait takes no partitions: reassign them first, and then wait")
+			}
 			return a.WithAdmin(func(admin *client.Admin) error {
 				if len(targets) == 0 {
-					list, err := admin.Reassignments(cmd.Context())
+					list, err := reassignments(cmd.Context(), a, admin, wait)
 					if err != nil {
 						return err
 					}
@@ -45,6 +55,26 @@ reassigned partitions; 'flotilla cluster rebalance' does not.`,
 				return reportReassigned(a, targets, errs)
 			})
 		},
+	}
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait until no partition is being reassigned")
+	cli.CLIOnly(cmd, "wait")
+	return cmd
+}
+
+// reassignments lists the running reassignments. With wait, it shows their progress until the list is empty.
+func reassignments(ctx context.Context, a *cli.App, admin *client.Admin, wait bool) ([]client.Reassignment, error) {
+	bar := a.NewProgress()
+	defer bar.Stop()
+	for most := 0; ; {
+		list, err := admin.Reassignments(ctx)
+		if err != nil || !wait || len(list) == 0 {
+			return list, err
+		}
+		most = max(most, len(list))
+		bar.Set(cli.Step{Label: "reassigning", Noun: "partition", Done: int64(most - len(list)), Total: int64(most)})
+		if err := cli.Pause(ctx, time.Second); err != nil {
+			return nil, err
+		}
 	}
 }
 
@@ -69,7 +99,8 @@ func reportReassigned(a *cli.App, targets []client.PartitionTarget, errs []error
 				fmt.Fprintf(w, "%s/%d\n", p.Topic, p.Partition)
 			}
 		}
-		fmt.Fprintf(w, "%s; 'flotilla topic reassign' shows the progress\n", cli.Count(len(taken), "partition"))
+		fmt.Fprintf(w, "accepted new assignments for %s; 'flotilla topic reassign --wait' shows the progress\n",
+			cli.Count(len(taken), "partition"))
 	}))
 }
 

@@ -1,11 +1,14 @@
 package topiccmd
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -212,6 +215,8 @@ func alterTopic(
 	ctx context.Context, a *cli.App, topic string, set map[string]string, unset []string, partitions int32,
 ) error {
 	return a.WithAdmin(func(admin *client.Admin) (err error) {
+		before, known := cli.Before(ctx, a,
+			func(ctx context.Context) (client.TopicDescription, error) { return admin.DescribeTopic(ctx, topic) })
 		var t client.TopicDescription
 		alters := len(set) > 0 || len(unset) > 0
 		if alters {
@@ -226,12 +231,38 @@ func alterTopic(
 				return err
 			}
 		}
-		view := TopicToJSON(&t)
-		if err := a.Emit(view, func(w io.Writer) { WriteTopic(w, view) }); err != nil || partitions == 0 {
+		err = a.Emit(TopicToJSON(&t), func(w io.Writer) {
+			was, is := alterableValues(&before), alterableValues(&t)
+			if !known || len(before.Settings) == 0 { // the user may not read the settings
+				was = nil
+				maps.DeleteFunc(is, func(key, _ string) bool {
+					_, isSet := set[key]
+					return !isSet && !slices.Contains(unset, key) && (key != partitionsKey || partitions == 0)
+				})
+				maps.Copy(is, set)
+			}
+			cli.WriteChanges(w, "topic "+topic, was, is)
+		})
+		if err != nil || partitions == 0 {
 			return err
 		}
 		return ErrLeaderless(&t)
 	})
+}
+
+// partitionsKey stands for the number of partitions among a topic's settings.
+const partitionsKey = "partitions"
+
+// alterableValues returns what 'topic alter' can change. Setting a default value on the topic is a change too.
+func alterableValues(t *client.TopicDescription) map[string]string {
+	values := map[string]string{partitionsKey: fmt.Sprint(len(t.Partitions))}
+	for _, s := range t.Settings {
+		values[s.Key] = s.Value
+		if s.IsDefault {
+			values[s.Key] = cmp.Or(s.Value, "none") + " (default)"
+		}
+	}
+	return values
 }
 
 // afterSettings is for a failure that came when a topic's settings were changed already. Its exit code must not be that
