@@ -180,6 +180,7 @@ type Broker struct {
 	controller atomic.Pointer[controller.Controller]
 	usage      usage.Cache
 	fronts     map[*server.Protocol]*server.Server
+	servers    atomic.Pointer[[]*server.Server] // those of fronts, once it is complete
 	metrics    *metrics.Set
 	lags       atomic.Pointer[[]metrics.Lag]
 

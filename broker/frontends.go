@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -44,6 +46,7 @@ func (b *Broker) serve(context.Context) error {
 			return fmt.Errorf("starting the %s listener: %w", p.Title, err)
 		}
 	}
+	b.servers.Store(new(slices.Collect(maps.Values(b.fronts))))
 	b.watchPools(memory, unauthenticated)
 	for _, l := range b.listeners {
 		b.wg.Go(func() {
@@ -110,14 +113,6 @@ func (b *Broker) stopFronts(ctx context.Context, grace time.Duration) {
 		wg.Go(func() { s.Stop(ctx) })
 	}
 	wg.Wait()
-}
-
-// clients lists the connections of all protocols.
-func (b *Broker) clients() (conns []server.ClientInfo) {
-	for _, s := range b.fronts {
-		conns = append(conns, s.Clients()...)
-	}
-	return conns
 }
 
 func (b *Broker) expiresAtOnce(topicID [16]byte, timestampMs int64) bool {

@@ -58,6 +58,7 @@ func (b *Broker) startModules(context.Context) error {
 	b.moduleOperations = ops.With(b.modules.Start(), b.groups.StreamsOperations())
 	b.moduleOperations = ops.With(b.moduleOperations,
 		&offsetsservice.Service{Route: b.route, Coordinators: b.coordinators, Metadata: b.Metadata})
+	b.moduleOperations = ops.With(b.moduleOperations, b.startClients())
 	b.closers = append(b.closers, b.modules.Stop)
 	b.reconciler = reconcile.New(b.moduleHost)
 	b.bindReleased()

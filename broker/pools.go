@@ -21,6 +21,7 @@ func (b *Broker) watchPools(requests *server.Budget, unauthenticated *preauth.Li
 		requests.Watch("requests", b.log), unauthenticated.Watch("unauthenticated", b.log),
 		b.groupMemory, b.transactionMemory, b.subscriptionMemory, b.quotaMemory, b.catalogMemory,
 		b.producerTables, b.coordinatorCommands,
+		b.recentClientMemory, b.topicProducerMemory,
 	}
 	for _, s := range b.fronts {
 		pools = append(pools, s.Watch()...)

@@ -135,7 +135,7 @@ func TestConsole(t *testing.T) {
 	}
 	b.shows("/do?action=decommission&plan=1&broker=2", "This cannot be done.", "add a broker first")
 	b.shows("/do?action=elect", "flotilla cluster elect-leaders")
-	b.shows("/clients", "No Kafka clients are connected", "flotilla cluster clients")
+	b.shows("/clients", "Connections", "console", "flotilla connection list")
 	testRecordsInConsole(t, c, b)
 	testGroupsInConsole(t, c, b)
 	testQueuesInConsole(t, c, b)

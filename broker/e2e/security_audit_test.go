@@ -50,6 +50,8 @@ var administration = map[string]string{
 
 	"MQTT/DeleteMQTTSessions": "DeleteMQTTSessions", "Readers/AlterReader": "AlterReader",
 
+	"Connections/CloseClientConnection": "CloseClientConnection",
+
 	"Tenants/CreateTenant": "CreateTenant", "Tenants/AlterTenant": "AlterTenant", "Tenants/DeleteTenant": "DeleteTenant",
 
 	"CreateTopics": "CreateTopic", "DeleteTopics": "DeleteTopic", "DeleteRecords": "DeleteRecords",
@@ -65,6 +67,7 @@ var administration = map[string]string{
 // changesNothing are all others. An import is audited as the changes that it makes: see TestSecuredManagement.
 const changesNothing = `
 Tenants/ListTenants
+Connections/ListClientConnections Connections/ListTopicProducers
 Schemas/CheckSchema Schemas/GetSchema Schemas/GetSchemaVersion Schemas/ListSchemas Schemas/GetSchemaConfig
 Admin/ListTopics Admin/DescribeTopic Admin/ListReassignments Admin/ListGroups Admin/DescribeGroup Cluster/GetMetadata
 Load/DescribeLoad Load/ListHotTopics MQTT/ListMQTTSessions Readers/ListReaders

@@ -38,6 +38,9 @@ func (o *observed) Before(c *ops.Call) error {
 	if c.Op.Quota == ops.PushedBytes {
 		c.Arg.(ops.Observable).Observe(o.delivered)
 	}
+	if req, ok := c.Arg.(ops.Producing); ok {
+		req.SetProducer(ops.Producer{Counter: o, Who: c.Caller()})
+	}
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // Observe counts what the callers of one front end ask for, by operation and by the code of errors. An operation's name
@@ -49,26 +50,37 @@ func (o *observed) After(c *ops.Call) {
 	case c.Op.Routed != nil:
 		o.routed(c)
 	case c.Op.Quota == ops.ProduceBytes:
-		who := *c.Caller()
-		who.Listener, who.ClientID = "", who.ClientID[:min(len(who.ClientID), clientIDMax)]
 		topic, _ := c.Target()
-		o.set.writers.wrote(who, topic, bytesStored(c))
+		messages, bytes := stored(c)
+		o.CountWrite(c.Caller(), topic, "", messages, bytes)
 	}
 }
 
-func bytesStored(c *ops.Call) (n int) {
-	if req, ok := c.Arg.(*api.AppendRequest); ok {
-		return len(req.Batch)
+// CountWrite implements ops.WriteCounter.
+func (o *observed) CountWrite(who *api.Caller, topic, exchange string, messages, bytes int) {
+	if messages > 0 || bytes > 0 {
+		o.set.writers.wrote(writerKey{Caller: *who, protocol: o.listener, topic: topic, exchange: exchange}, messages, bytes)
+	}
+}
+
+// stored returns what a successful call has added to its topic.
+func stored(c *ops.Call) (messages, bytes int) {
+	switch req := c.Arg.(type) {
+	case *api.AppendRequest:
+		return record.CountOf(req.Batch), len(req.Batch)
+	case interface{ RecordCount() int }:
+		return req.RecordCount(), c.RequestBytes()
 	}
 	if c.Op == ops.SendMessages {
-		messages := *c.Arg2.(*[]api.Message)
+		list := *c.Arg2.(*[]api.Message)
 		for i, sent := range *c.Result.(*[]api.SentMessage) {
 			if sent.Err == nil {
-				n += len(messages[i].Key) + len(messages[i].Value)
+				messages++
+				bytes += len(list[i].Key) + len(list[i].Value)
 			}
 		}
 	}
-	return n
+	return messages, bytes
 }
 
 func (o *observed) failed(operation string, err error) {

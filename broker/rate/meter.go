@@ -134,3 +134,16 @@ func (m *Meter) Read() Readings {
 	}
 	return out
 }
+
+// ReadKind returns the total and rate of one kind. Unlike Read, it allocates nothing.
+func (m *Meter) ReadKind(kind Kind) Reading {
+	if m == nil || m.counters.Load() == nil {
+		return Reading{}
+	}
+	c := m.counters.Load()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	seconds := (Window + c.advance()).Seconds()
+	total := c.totals[kind].Load()
+	return Reading{Total: total, PerSecond: float64(total-c.previous[kind]) / seconds}
+}

@@ -124,7 +124,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 		topiccmd.TopicCommand(a), recordcmd.ProduceCommand(a), recordcmd.ConsumeCommand(a), recordcmd.GetCommand(a),
 		queuecmd.QueueCommand(a), groupcmd.GroupCommand(a), groupcmd.TxnCommand(a), messagingcmd.MQTTCommand(a),
 		clustercmd.ClusterCommand(a), clustercmd.BackupCommand(a), clustercmd.TopCommand(a), kafkacheck.KafkaCheckCommand(a),
-		clustercmd.KubernetesCommand(a),
+		clustercmd.KubernetesCommand(a), clustercmd.ConnectionCommand(a),
 		mirrorcmd.MirrorCommand(a), schemacmd.SchemaCommand(a),
 		messagingcmd.RoutingCommand(a), messagingcmd.DefinitionsCommand(a),
 		securitycmd.UserCommand(a), securitycmd.ACLCommand(a), securitycmd.QuotaCommand(a), securitycmd.TenantCommand(a),

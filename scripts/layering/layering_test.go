@@ -28,9 +28,8 @@ type layer struct {
 }
 
 // features are the folders whose root is a contract, and whose subfolders implement it.
-var features = []string{"keys", "load", "mirror", "mq", "mqtt", "offsetstopic", "pulsar", "readers", "recovery",
-	"clients",
-	"schemas", "storage", "streams", "tenancy"}
+var features = []string{"clients", "keys", "load", "mirror", "mq", "mqtt", "offsetstopic", "pulsar", "readers",
+	"recovery", "schemas", "storage", "streams", "tenancy"}
 
 var layers = []layer{
 	{"proto", []string{"proto/..."}, ""},

@@ -8,6 +8,10 @@
 package clients
 
 import (
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/rate"
 )
@@ -17,6 +21,9 @@ const (
 	DefaultLimit = 100
 	MaxLimit     = 5000
 )
+
+// MaxReason bounds CloseRequest.Reason, in bytes.
+const MaxReason = 200
 
 // Connection is a client's connection to one broker.
 type Connection struct {
@@ -37,13 +44,13 @@ type Connection struct {
 	// Clients of gRPC and HTTP stay listed for some minutes after their last connection has closed.
 	SinceMs, ClosedMs int64
 	// Shared says that the connection has carried the requests of several users, as that of a proxy does. It is then
-	// listed once for each, and the byte counts are those of all of them.
+	// listed once for each, and the byte counts are those of all of them, or zero if they include another tenant.
 	Shared bool
 	// BytesIn is what the broker has received, and BytesOut what it has sent, without the overhead of TLS.
 	BytesIn, BytesOut rate.Reading
 }
 
-// Order is how a list of connections is sorted.
+// Order is how a list of connections is sorted. Closed connections come last in each.
 type Order string
 
 const (
@@ -88,4 +95,17 @@ type CloseRequest struct {
 	ID string
 	// Reason is for the audit log, and for the client if its protocol can carry one. It may be empty.
 	Reason string
+}
+
+// NotOpen is the error for a connection that has closed, has never existed, or belongs to another tenant.
+func NotOpen(id string) error {
+	return api.Errorf(api.CodeInvalidRequest, "no connection with the ID %.64q is open", id)
+}
+
+// CheckReason returns an error unless a text can be sent to a client in every protocol.
+func CheckReason(reason string) error {
+	if len(reason) > MaxReason || !utf8.ValidString(reason) || strings.ContainsFunc(reason, unicode.IsControl) {
+		return api.Errorf(api.CodeInvalidRequest, "the reason must be one line of text with at most %d bytes", MaxReason)
+	}
+	return nil
 }

@@ -20,10 +20,10 @@ type Operations interface {
 // The operations on connections see the caller's tenant, or all tenants if the caller is an operator.
 var (
 	OpListConnections = ops.Declare(Operations.ListClientConnections, &ops.Op{Name: "ListClientConnections",
-		Resource: api.ResourceCluster, Permission: api.OpDescribe, Narrow: widenForOperator, Tenant: ops.InContext})
+		Resource: api.ResourceCluster, Permission: api.OpDescribe, Narrow: noteOperator, Tenant: ops.InContext})
 	OpCloseConnection = ops.Declare(Operations.CloseClientConnection, &ops.Op{Name: "CloseClientConnection",
-		Resource: api.ResourceCluster, Permission: api.OpAlter, Narrow: widenForOperator, Tenant: ops.InContext,
-		Audited: true})
+		Resource: api.ResourceCluster, Permission: api.OpAlter, Narrow: noteOperator, Tenant: ops.InContext,
+		Audited: true, Audit: auditClose})
 	OpListProducers = ops.Declare(Operations.ListProducers, &ops.Op{Name: "ListProducers",
 		Resource: api.ResourceTopic, Permission: api.OpRead, Authorize: authorizeProducers, Hide: hideIdentities,
 		Tenant: ops.InArg})
@@ -48,19 +48,21 @@ func ProducersOf(ctx context.Context, b api.Broker, req ProducersRequest) (Produ
 type Scope struct {
 	Tenant     tenancy.Key
 	AllTenants bool
+	// OnlyUsers leaves out the clients that have not logged in, because they may belong to any tenant.
+	OnlyUsers bool
 }
 
+// operatorKey has whether the caller is an operator. It is missing on a cluster without ACLs.
 type operatorKey struct{}
 
 // ScopeOf returns the scope of a call that has passed the interceptors.
 func ScopeOf(ctx context.Context) Scope {
-	return Scope{Tenant: tenancy.FromContext(ctx), AllTenants: ctx.Value(operatorKey{}) != nil}
+	operator, secured := ctx.Value(operatorKey{}).(bool)
+	return Scope{Tenant: tenancy.FromContext(ctx), AllTenants: operator, OnlyUsers: secured && !operator}
 }
 
-func widenForOperator(g ops.Guard) {
-	if g.Rules().IsOperator(g.Who) {
-		g.Context = context.WithValue(g.Context, operatorKey{}, true)
-	}
+func noteOperator(g ops.Guard) {
+	g.Context = context.WithValue(g.Context, operatorKey{}, g.Rules().IsOperator(g.Who))
 }
 
 // authorizeProducers needs Read on the topic, as Kafka's DescribeProducers does. A caller who sees all connections
@@ -72,13 +74,28 @@ func authorizeProducers(g ops.Guard) error {
 	return g.CheckTarget()
 }
 
-// hideIdentities keeps the names and addresses of other users from a mere consumer of the topic.
+// hideIdentities keeps the names and addresses of users from a mere consumer of the topic, and from other tenants.
 func hideIdentities(g ops.Guard) {
-	if g.MayOnCluster(api.OpDescribe) {
-		return
-	}
+	seesUsers, operator := g.MayOnCluster(api.OpDescribe), g.Rules().IsOperator(g.Who)
 	list := g.Result.(*Producers).Producers
 	for i := range list {
-		list[i].User, list[i].Host = "", ""
+		p := &list[i]
+		foreign := p.Tenant != g.Tenant() && !operator
+		if foreign {
+			p.ClientID = ""
+		}
+		if foreign || !seesUsers {
+			p.User, p.Host = "", ""
+		}
 	}
+}
+
+func auditClose(c *ops.Call) ops.Event {
+	req := c.Arg.(*CloseRequest)
+	details := ops.Details{"reason": ops.Clip(req.Reason)}
+	if closed := c.Result.(*Connection); c.Err == nil {
+		details["protocol"], details["user"] = closed.Protocol, closed.User
+		details["client_id"], details["address"] = closed.ClientID, closed.Address
+	}
+	return ops.Event{On: ops.On("connection", req.ID), Details: details}
 }

@@ -16,6 +16,10 @@ type Producer struct {
 	ClientID   string
 	// Exchange is the exchange that the client published to. It is empty for the default exchange and other protocols.
 	Exchange string
+	// Tenant is that of the user. It differs from the topic's if an operator writes to a tenant's topic.
+	Tenant tenancy.Key
+	// Others marks the sum of the protocol's producers for which the brokers had no room. It names no client.
+	Others bool
 	// LastWriteMs is in Unix milliseconds.
 	LastWriteMs     int64
 	Messages, Bytes rate.Reading

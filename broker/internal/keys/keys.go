@@ -100,6 +100,9 @@ type AppendRequest struct {
 // QuotaBytes is the size of the records.
 func (r AppendRequest) QuotaBytes() int { return sizeOf(r.Records, r.Key) }
 
+// RecordCount is the number of records, for the list of a topic's producers.
+func (r AppendRequest) RecordCount() int { return len(r.Records) }
+
 func sizeOf(records []record.Record, key []byte) (n int) {
 	for _, r := range records {
 		n += max(len(r.Key), len(key)) + len(r.Value)

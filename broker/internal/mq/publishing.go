@@ -38,9 +38,14 @@ type Publish struct {
 	Sequence  uint64
 	// Transaction, if set, buffers the message for CommitMessages. Publisher is not called.
 	Transaction *Transaction
+	// Producer is set by the interceptors. It counts the message for each topic that gets it.
+	Producer ops.Producer
 
 	writer ops.Permissions // see Writer
 }
+
+// SetProducer implements ops.Producing.
+func (p *Publish) SetProducer(producer ops.Producer) { p.Producer = producer }
 
 // Publisher is the front end's side of Publish. Its methods must not block, and may be called before Publish returns.
 type Publisher interface {

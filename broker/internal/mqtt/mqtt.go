@@ -113,7 +113,12 @@ type ConnectRequest struct {
 	Permissions Permissions
 	// SuperUser, which the interceptors also set, lets a clean start delete the session of another user.
 	SuperUser bool
+	// Producer, which the interceptors also set, counts each message for the topic that stores it.
+	Producer ops.Producer
 }
+
+// SetProducer implements ops.Producing.
+func (r *ConnectRequest) SetProducer(p ops.Producer) { r.Producer = p }
 
 // Permissions applies the current ACLs to one connection.
 type Permissions interface {

@@ -5,11 +5,13 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/server/preauth"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/broker/rate"
 	"github.com/flotilla-log/flotilla/proto/tlsio"
 )
 
@@ -26,6 +28,7 @@ type Conns struct {
 	unauthenticated *preauth.Limiter
 	byAddr          sync.Map // net.Addr -> *Conn
 	connectTenant   func(tenancy.Key) (release func(), err error)
+	recent          recentClients
 }
 
 // NewConns returns an empty set with room for limit connections.
@@ -48,13 +51,16 @@ func (cs *Conns) Find(remote net.Addr) *Conn {
 }
 
 // Listener adds the connections of l to the set. While the set is full, Accept waits.
-func (cs *Conns) Listener(l net.Listener) net.Listener {
+func (cs *Conns) Listener(l net.Listener) net.Listener { return cs.namedListener("", l) }
+
+func (cs *Conns) namedListener(name string, l net.Listener) net.Listener {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &limitedListener{l, cs, ctx.Done(), cancel}
+	return &limitedListener{l, name, cs, ctx.Done(), cancel}
 }
 
 type limitedListener struct {
 	net.Listener
+	name   string
 	conns  *Conns
 	closed <-chan struct{}
 	cancel func()
@@ -75,6 +81,8 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 		return nil, net.ErrClosed
 	}
 	c := &Conn{Conn: nc, conns: l.conns, remote: nc.RemoteAddr()}
+	c.client.number, c.client.since = lastNumber.Add(1), time.Now()
+	c.client.listener, c.client.addr = l.name, c.remote.String()
 	c.session = sync.OnceValues(c.handshake)
 	if _, authenticates := nc.(api.Conn); authenticates {
 		c.pending = l.conns.unauthenticated.Enter(c)
@@ -102,6 +110,7 @@ type Conn struct {
 	readsStopped  atomic.Bool
 	tenants       tenantSlots
 	user          atomic.Pointer[api.Principal] // the last one that AdmitTenant accepted
+	client        clientState
 }
 
 // RemoteAddr is the client's address, also behind a trusted proxy.
@@ -113,12 +122,20 @@ func (c *Conn) Read(b []byte) (int, error) {
 		return 0, net.ErrClosed
 	}
 	n, err := c.Conn.Read(b)
+	c.client.traffic.Add(rate.PublishedBytes, n)
 	if !c.known.Load() {
 		c.pending.Received(n)
 	}
 	if err != nil && c.readsStopped.Load() {
 		err = net.ErrClosed
 	}
+	return n, err
+}
+
+// Write implements net.Conn.
+func (c *Conn) Write(b []byte) (int, error) {
+	n, err := c.Conn.Write(b)
+	c.client.traffic.Add(rate.DeliveredBytes, n)
 	return n, err
 }
 
@@ -155,6 +172,7 @@ func (c *Conn) Close() error {
 	if !c.closed.Swap(true) {
 		c.tenants.release()
 		c.conns.byAddr.CompareAndDelete(c.remote, c)
+		c.rememberUsers()
 		if c.conns.OnClose != nil {
 			c.conns.OnClose(c.remote)
 		}
@@ -165,6 +183,13 @@ func (c *Conn) Close() error {
 
 // WriteBuffers writes with one writev call on a plain connection, and in full records with TLS.
 func WriteBuffers(nc net.Conn, buffers net.Buffers) error {
+	if c, ok := nc.(*Conn); ok { // the write below bypasses Conn.Write
+		size := 0
+		for _, b := range buffers {
+			size += len(b)
+		}
+		c.client.traffic.Add(rate.DeliveredBytes, size)
+	}
 	if tcp := plainSocket(nc); tcp != nil {
 		nc = tcp
 	} else if c, ok := nc.(*Conn); ok {

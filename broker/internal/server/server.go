@@ -75,8 +75,6 @@ type Server struct {
 
 	// SetServing is called when the broker is ready, and when it begins to stop. A protocol may replace it.
 	SetServing func(serving bool)
-	// Clients lists connections for operators. A protocol may replace it.
-	Clients func() []ClientInfo
 	// Pools report the protocol's own memory to the metrics. A protocol may add to them.
 	Pools []func() pool.Usage
 
@@ -85,7 +83,7 @@ type Server struct {
 	wg          sync.WaitGroup
 }
 
-// ClientInfo is a connection as operators see it.
+// ClientInfo is a connection as api.Clients reports it.
 type ClientInfo struct {
 	Addr string
 	// Listener is the name of the listener that the client connected to.
@@ -114,7 +112,7 @@ func NewServer(cfg Config) *Server {
 	s := &Server{
 		Config: cfg, Conns: NewConns(cmp.Or(cfg.MaxConnections, cfg.Plan.Connections, 10_000), cfg.Unauthenticated),
 		Transport:  Transport{Drain: func() {}, Close: func() {}},
-		SetServing: func(bool) {}, Clients: func() []ClientInfo { return nil },
+		SetServing: func(bool) {},
 	}
 	s.Conns.connectTenant = cfg.ConnectTenant
 	if s.Limited() {
@@ -144,7 +142,7 @@ func (s *Server) Serve(listener string, l net.Listener) error {
 	if s.Protect != nil {
 		l = s.Protect(listener, l, s.Transport.ALPN...)
 	}
-	l = s.Conns.Listener(l)
+	l = s.Conns.namedListener(listener, l)
 	closeListener := func() { _ = l.Close() }
 	defer closeListener()
 	defer context.AfterFunc(s.Stopping, closeListener)()

@@ -58,6 +58,7 @@ func (c *Client) run(serve func(*Client)) {
 	defer context.AfterFunc(c.ctx, func() { _ = c.Close() })()
 	keepReads := context.AfterFunc(s.Stopping, func() { s.ReadWithin(c, 0) })
 	err := s.Panics.Run(s.Name, "connection", func() { serve(c) })
+	c.client.ended.Store(true)
 	keepReads()
 	c.unwatch()
 	if err == nil {

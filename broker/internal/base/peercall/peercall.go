@@ -33,6 +33,13 @@ const (
 	LoadUsage      = 0x0A00
 )
 
+// The connections and producers of all protocols.
+const (
+	ClientsList      = 0x0E60
+	ClientsClose     = 0x0E61
+	ClientsProducers = 0x0E62
+)
+
 // Replicas.
 const (
 	ReplicasStatus  = 0x0300
@@ -236,6 +243,9 @@ var names = map[uint16]string{
 	BrokerDiagnose:        "broker.diagnose",
 	BrokerClock:           "broker.clock",
 	BrokerAddress:         "broker.address",
+	ClientsList:           "clients.list",
+	ClientsClose:          "clients.close",
+	ClientsProducers:      "clients.producers",
 	LoadReport:            "load.report",
 	LoadUsage:             "load.usage",
 	ReplicasStatus:        "replicas.status",

@@ -7,7 +7,6 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
-	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 const (
@@ -117,7 +116,6 @@ func (c *conn) introduce(properties mq.Table) {
 	c.info = server.ClientInfo{
 		Addr: c.nc.RemoteAddr().String(), Listener: c.nc.Listener, Since: time.Now(),
 		ID: text("connection_name"), Software: text("product"), Version: text("version"),
-		Tenant: tenancy.Of(c.Principal().Name),
 	}
 	c.broker = c.server.Access(c.Caller(c.info.ID))
 }
@@ -158,7 +156,8 @@ func (c *conn) open() error {
 		return e
 	}
 	c.registered, c.owner, c.holder = registered, registered.Owner(), registered.Holder()
-	c.server.open.Store(c, c.info)
+	server.Introduce(c.nc.Conn, server.Introduction{ClientID: c.info.ID, Software: c.info.Software,
+		Version: c.info.Version, Disconnect: c.disconnect})
 	c.send(newMethod(0, connectionOpenOK).short(""))
 	return nil
 }

@@ -8,7 +8,6 @@ package amqp
 
 import (
 	"io"
-	"sync"
 
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/amqp10"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/amqp10/codec"
@@ -22,7 +21,6 @@ var Protocol = &server.Protocol{
 	Start: func(front *server.Server, h server.Host) error {
 		s := &listener{Server: front, maxBody: min(h.MaxMessageBytes, bodyMax), jms: jms.NewServer(front, h)}
 		front.HandleTCP(s.serve)
-		front.Clients = s.clients
 		return nil
 	},
 }
@@ -37,7 +35,6 @@ type listener struct {
 	*server.Server
 	maxBody int
 	jms     *jms.Server // for AMQP 1.0
-	open    sync.Map    // *conn -> server.ClientInfo
 }
 
 // serve selects the protocol version by the first eight bytes.
@@ -55,11 +52,4 @@ func (s *listener) serve(nc *server.Client) {
 	default:
 		_, _ = io.WriteString(nc, header091) // tells the client which version is supported
 	}
-}
-
-func (s *listener) clients() (all []server.ClientInfo) {
-	for _, info := range s.open.Range {
-		all = append(all, info.(server.ClientInfo))
-	}
-	return append(all, s.jms.Clients()...)
 }

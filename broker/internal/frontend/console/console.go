@@ -203,6 +203,7 @@ func (c *Console) admit(w http.ResponseWriter, r *http.Request) *request {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return nil
 	}
+	server.NoteRequest(server.ConnOf(r), who, "", r.UserAgent)
 	return &request{Request: r, who: who, mode: c.opts.Mode, oldest: &c.oldest, broker: c.opts.Access(api.Caller{
 		Principal: who, ClientID: "console", Host: hostOf(r), Listener: Listener,
 	})}

@@ -132,6 +132,7 @@ var actions = slices.Concat(
 	topicActions,
 	groupActions,
 	queueActions,
+	connectionActions,
 	clusterActions,
 )
 

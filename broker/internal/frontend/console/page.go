@@ -31,7 +31,10 @@ type page struct {
 
 var pages = []page{
 	{path: "/{$}", title: "Cluster", tab: "/", template: "cluster", every: time.Second, look: clusterPage},
-	{path: "/clients", title: "Kafka clients", tab: "/", template: "clients", every: 5 * time.Second, look: clientsPage},
+	{path: "/clients", title: "Connections", tab: "/clients", template: "clients", every: 5 * time.Second,
+		look: clientsPage},
+	{path: "/connection", title: "Connection", tab: "/clients", template: "connection", every: 2 * time.Second,
+		look: connectionPage},
 	{path: "/topics", title: "Topics", tab: "/topics", template: "topics", every: 5 * time.Second, look: topicsPage},
 	{path: "/topic", title: "Topic", tab: "/topics", template: "topic", every: 2 * time.Second, look: topicPage},
 	{path: "/schemas", title: "Schemas", tab: "/topics", template: "schemas", look: schemasPage},

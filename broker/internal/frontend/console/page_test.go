@@ -8,15 +8,17 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/clients"
 )
 
 // byHost lists clients only to callers from one address.
 type byHost struct {
 	api.Broker
+	clients.Operations
 	host string
 }
 
-func (b byHost) ListClients(context.Context) (list api.ClientList, err error) {
+func (b byHost) ListClientConnections(context.Context, clients.ListRequest) (list clients.List, err error) {
 	if b.host != "10.0.0.1" {
 		err = api.Errorf(api.CodeClusterNotAuthorized, "not from there")
 	}

@@ -58,12 +58,13 @@ func queuesPage(q *request) (any, string, error) {
 
 type queueView struct {
 	queueRow
-	Troubles []trouble
-	Charts   []chart
-	Dead     *queueRow // where its dead letters go
-	Letters  bool      // its messages are dead letters
-	Messages []messageRow
-	Command  string
+	Producers producersView
+	Troubles  []trouble
+	Charts    []chart
+	Dead      *queueRow // where its dead letters go
+	Letters   bool      // its messages are dead letters
+	Messages  []messageRow
+	Command   string
 }
 
 type messageRow struct {
@@ -96,6 +97,7 @@ func queuePage(q *request) (any, string, error) {
 	if to := d.DeadLetter; to != "" {
 		v.Dead = &queueRow{to, countQueue(q.Context(), q.broker, api.QueueRef{Queue: to})}
 	}
+	v.Producers = producersOf(q, d.Ref().Queue)
 	series, err := q.broker.History(q.Context(),
 		api.HistoryRequest{Type: api.ResourceTopic, Name: d.Ref().Queue, Points: api.HistoryPoints})
 	if err != nil {

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -235,41 +234,11 @@ type topicView struct {
 	Keeps, Left   string
 	Charts        []chart
 	Readers       readersView
-	Writers       []writer
-	MaySeeWriters bool
+	Producers     producersView
 	Hot           []hotspots.Partition
 	Shown         []api.PartitionDescription
 	Pager
 	Command string
-}
-
-// writer is a client that has written to a topic within the last hour.
-type writer struct {
-	Client string
-	Now    int64 // bytes/s
-	Chart  chart
-}
-
-// writersOf finds out who writes to a topic.
-func writersOf(q *request, topic string) ([]writer, error) {
-	series, err := q.broker.History(q.Context(), api.HistoryRequest{Type: api.ResourceUser, Points: api.HistoryPoints})
-	if err != nil {
-		return nil, err
-	}
-	byClient := map[string]history{}
-	for _, s := range series {
-		if s.Topic == topic {
-			byClient[s.Name] = append(byClient[s.Name], s)
-		}
-	}
-	var out []writer
-	for name, h := range byClient {
-		points := h.sum(api.ProducedBytes, nil)
-		out = append(out, writer{name, last(points), newChart("Written", points, perSecond(bytesOf))})
-	}
-	slices.SortFunc(out,
-		func(x, y writer) int { return cmp.Or(cmp.Compare(y.Now, x.Now), cmp.Compare(x.Client, y.Client)) })
-	return out, nil
 }
 
 var sources = map[api.ConfigSource]string{
@@ -289,10 +258,7 @@ func topicPage(q *request) (any, string, error) {
 	}
 	v := &topicView{TopicDescription: d, Keeps: keeps(d.Settings), Left: q.left(q.Context(), &d),
 		Tiers: q.tiers(q.Context(), name), Command: command("topic", "describe", name)}
-	v.Writers, err = writersOf(q, name)
-	if v.MaySeeWriters = api.CodeOf(err) != api.CodeClusterNotAuthorized; err != nil && v.MaySeeWriters {
-		return nil, name, err
-	}
+	v.Producers = producersOf(q, name)
 	v.Records, v.Size, _ = addUp(d.Partitions)
 	v.Hot = q.hotPartitions(name)
 	v.Shown, v.Pager = choose(q, d.Partitions,

@@ -143,6 +143,7 @@ func newServer(front *server.Server, opts Options) *Server {
 	pb.RegisterLoadServer(g, loadService{})
 	pb.RegisterMQTTServer(g, mqttService{})
 	pb.RegisterReadersServer(g, readersService{})
+	pb.RegisterConnectionsServer(g, connectionsService{})
 	pb.RegisterTenantsServer(g, tenantsService{})
 	pb.RegisterSchemasServer(g, schemasService{})
 	pb.RegisterSecurityServer(g, &securityService{})
@@ -160,6 +161,7 @@ func (s *Server) SetServing(serving bool) {
 	}
 	s.health.SetServingStatus("", status)
 	for _, name := range []string{
+		pb.Connections_ServiceDesc.ServiceName,
 		pb.Log_ServiceDesc.ServiceName, pb.Groups_ServiceDesc.ServiceName, pb.Transactions_ServiceDesc.ServiceName,
 		pb.Routing_ServiceDesc.ServiceName, pb.Keys_ServiceDesc.ServiceName,
 		pb.Load_ServiceDesc.ServiceName, pb.MQTT_ServiceDesc.ServiceName, pb.Readers_ServiceDesc.ServiceName,

@@ -79,6 +79,7 @@ func (c *conn) introduce(software, version string) {
 	id := c.about.ID
 	c.mu.Unlock()
 	if !known {
+		c.describe()
 		c.log.Debug("a Kafka client has connected", "listener", c.listener, "client_id", id, "software", software,
 			"version", version)
 	}

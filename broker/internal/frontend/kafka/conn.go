@@ -174,6 +174,15 @@ func (c *conn) client() Client {
 	return c.about
 }
 
+// describe tells the server's table of connections what the client has said about itself. The protocol has no way to
+// tell a client why it is disconnected.
+func (c *conn) describe() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	server.Introduce(c.nc, server.Introduction{ClientID: c.about.ID, Software: c.about.Software,
+		Version: c.about.Version, Disconnect: func(string) { c.end() }})
+}
+
 // read takes in requests until the client has sent its last one or does something wrong.
 func (c *conn) read() error {
 	c.deadline(c.s.opts.IdleTimeout)
@@ -414,8 +423,12 @@ func (c *conn) parse(r *request, body []byte) error {
 	}
 	r.msg = msg
 	c.mu.Lock()
+	renamed := c.about.ID != r.clientID
 	c.about.ID = r.clientID
 	c.mu.Unlock()
+	if renamed {
+		c.describe()
+	}
 	return nil
 }
 

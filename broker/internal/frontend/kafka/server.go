@@ -12,7 +12,6 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
-	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // Server is the Kafka front end of one broker. Serve runs it, once for each listener; Stop, called once, ends it.
@@ -57,20 +56,6 @@ func newServer(front *server.Server, opts Options) *Server {
 		shareSessions: front.NewPool("share_sessions", opts.MaxFetchSessionBytes),
 	}
 	front.Pools = append(front.Pools, s.sessions.watch(front.Name+"_fetch_sessions", s.log))
-	front.Clients = func() (all []server.ClientInfo) {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		for c := range s.conns {
-			about := c.client()
-			info := server.ClientInfo{Addr: about.Addr, Listener: about.Listener, ID: about.ID,
-				Software: about.Software, Version: about.Version, Since: about.Since}
-			if service := c.service.Load(); service != nil {
-				info.Tenant = tenancy.OfCaller(&service.caller)
-			}
-			all = append(all, info)
-		}
-		return all
-	}
 	front.HandleTCP(s.serveConn)
 	return s
 }
@@ -85,6 +70,7 @@ func (s *Server) serveConn(client *server.Client) {
 		defer s.mu.Unlock()
 		delete(s.conns, c)
 	}()
+	c.describe()
 	c.run()
 }
 

@@ -140,6 +140,7 @@ func (c *call) admit(memory *server.Account) (body []byte, who api.Caller, sessi
 		if who, session, err = sigv4.Admit(c.front, listener, serviceOf(c.r, body), c.r, body); err != nil {
 			return err
 		}
+		server.NoteRequest(server.ConnOf(c.r), who.Principal, "", c.r.UserAgent)
 		return server.AdmitTenant(server.ConnOf(c.r), who.Principal)
 	})
 	return body, who, session, err

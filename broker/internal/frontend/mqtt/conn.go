@@ -116,7 +116,6 @@ func (c *conn) locked(f func()) {
 // finish closes the session before the socket, so that a client that reconnects does not trigger its own will.
 func (c *conn) finish(err error) {
 	err = c.End(err)
-	c.server.open.Delete(c)
 	c.releaseInput()
 	c.in.discard()
 	defer c.CloseAfter(2 * pushconn.CloseTimeout)()

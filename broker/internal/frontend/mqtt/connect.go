@@ -10,7 +10,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
-	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // peer is what the client declared in CONNECT.
@@ -110,8 +109,9 @@ func (c *conn) openSession(req mqtt.ConnectRequest) error {
 	c.persistent, req.Wake, req.Yield = req.Expiry > 0, c.wake, c.yield
 	return c.call("Connect", func(ctx context.Context) (err error) {
 		if c.session, err = mqtt.Connect(ctx, c.broker, req); err == nil {
-			c.server.open.Store(c, server.ClientInfo{Addr: c.nc.RemoteAddr().String(), Listener: c.nc.Listener,
-				ID: req.ClientID, Software: "MQTT", Version: c.version.String(), Since: time.Now(), Tenant: tenancy.Of(who.Name)})
+			server.Introduce(c.nc.Conn, server.Introduction{ClientID: req.ClientID, Software: "MQTT",
+				Version:    c.version.String(),
+				Disconnect: func(reason string) { c.Abort(packet.AdministrativeAction.Errorf("%s", reason)) }})
 		}
 		return err
 	})

@@ -6,7 +6,6 @@ package mqtt
 
 import (
 	"cmp"
-	"sync"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -41,7 +40,6 @@ type listener struct {
 	*server.Server
 	acceptor  *wsconn.Acceptor
 	maxPacket int
-	open      sync.Map // *conn -> server.ClientInfo
 }
 
 func start(front *server.Server, h server.Host) error {
@@ -57,13 +55,5 @@ func start(front *server.Server, h server.Host) error {
 		defaultConnections))
 	s := &listener{Server: front, acceptor: acceptor, maxPacket: min(h.MaxMessageBytes, packetMax)}
 	front.HandleTCP(s.serve)
-	front.Clients = s.clients
 	return nil
-}
-
-func (s *listener) clients() (all []server.ClientInfo) {
-	for _, info := range s.open.Range {
-		all = append(all, info.(server.ClientInfo))
-	}
-	return all
 }

@@ -19,7 +19,6 @@ var Protocol = &server.Protocol{
 	Start: func(front *server.Server, h server.Host) error {
 		s := &listener{Server: jms.NewServer(front, h), name: fmt.Sprint("flotilla-", h.ID), release: h.Version}
 		front.HandleTCP(s.serve)
-		front.Clients = s.Clients
 		return nil
 	},
 }

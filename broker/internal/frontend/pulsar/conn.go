@@ -47,7 +47,6 @@ func (s *listener) serve(nc *server.Client) {
 	defer c.memory.Close()
 	defer c.tasks.Wait()
 	defer c.cancel()
-	defer s.open.Delete(c)
 	err := c.connect()
 	for err == nil {
 		var f *frame

@@ -6,12 +6,10 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
-	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // oldestVersion is the first protocol version with batches, checksums and lookups.
@@ -35,8 +33,10 @@ func (c *conn) connect() error {
 	c.ctx, c.in = api.WithSession(c.ctx, c.session), bufio.NewReaderSize(c, 16<<10)
 	c.caller = api.Caller{Principal: who, Host: server.HostOf(addr), Listener: c.nc.Listener}
 	c.quota, c.version = s.Access(c.caller), strings.ToValidUTF8(fmt.Sprintf("%.*s", nameMax, r.ClientVersion), "?")
-	s.open.Store(c, server.ClientInfo{Addr: addr, Listener: c.nc.Listener, Software: c.version, Since: time.Now(),
-		Tenant: tenancy.Of(who.Name)})
+	server.Introduce(c.nc.Conn, server.Introduction{Software: c.version, Disconnect: func(string) {
+		c.cancel()
+		server.StopReading(c.nc.Conn)
+	}})
 	c.send(&wire.Connected{ServerVersion: "Flotilla " + s.host.Version, MaxMessageSize: int32(s.maxMessage),
 		ProtocolVersion: min(r.ProtocolVersion, protocolVersion),
 		Features:        wire.Features{TopicWatchers: true, MetadataWithoutCreation: true}})

@@ -53,7 +53,6 @@ type listener struct {
 	host       server.Host
 	admin      *admin.Service
 	maxMessage int
-	open       sync.Map // *conn -> server.ClientInfo
 	grants     sync.Map // *grant -> nil
 	watchers   *watchers
 	// handleMemory is for producers and consumers.
@@ -77,13 +76,5 @@ func start(front *server.Server, h server.Host) error {
 	front.Pools = append(front.Pools, s.watchers.usage)
 	s.Go(func() { h.FollowTopics(s.Stopping, s.metadataChanged) })
 	front.HandleTCP(s.serve)
-	front.Clients = s.clients
 	return nil
-}
-
-func (s *listener) clients() (all []server.ClientInfo) {
-	for _, info := range s.open.Range {
-		all = append(all, info.(server.ClientInfo))
-	}
-	return all
 }

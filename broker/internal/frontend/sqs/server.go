@@ -143,6 +143,7 @@ func (s *Server) answer(r *http.Request, refusal error) (p protocol, name string
 		if who, session, err = sigv4.Admit(s.front, Listener, "sqs", r, body); err != nil {
 			return err
 		}
+		server.NoteRequest(server.ConnOf(r), who.Principal, "", r.UserAgent)
 		return server.AdmitTenant(server.ConnOf(r), who.Principal)
 	})
 	if err != nil {

@@ -23,7 +23,7 @@ func start(front *server.Server, h server.Host) error {
 		return err
 	}
 	srv := jms.NewServer(front, h)
-	acceptor.Text, front.Clients = true, srv.Clients
+	acceptor.Text = true
 	front.HandleTCP(func(nc *server.Client) {
 		if stream, err := acceptor.Accept(nc); err == nil {
 			defer stream.Finish()

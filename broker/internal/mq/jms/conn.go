@@ -99,7 +99,6 @@ func (c *Conn) Close(last []byte) {
 	c.cancelConsumers()
 	c.flushBriefly()
 	if c.registered != nil {
-		c.server.open.Delete(c)
 		c.registered.Close()
 	}
 	defer c.socket.CloseAfter(5 * pushconn.CloseTimeout)()

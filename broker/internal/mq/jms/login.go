@@ -101,7 +101,7 @@ func (c *Conn) Open(h Hello) error {
 	}
 	info := server.ClientInfo{
 		Addr: c.nc.RemoteAddr().String(), Listener: c.nc.Listener, Since: time.Now(), ID: c.clientID,
-		Software: label(h.Software), Version: label(h.Version), Tenant: tenancy.Of(principal.Name),
+		Software: label(h.Software), Version: label(h.Version),
 	}
 	c.broker = c.server.Access(c.caller())
 	if err := c.register(h, info); err != nil {
@@ -109,15 +109,21 @@ func (c *Conn) Open(h Hello) error {
 		return err
 	}
 	c.socket.LiftDeadline()
-	c.server.open.Store(c, info)
+	in := server.Introduction{ClientID: info.ID, Software: info.Software, Version: info.Version, Disconnect: c.disconnect}
+	if h.Protocol == "AMQP 1.0" { // it shares its listener with AMQP 0-9-1
+		in.Protocol = "amqp-1.0"
+	}
+	server.Introduce(c.nc.Conn, in)
 	return nil
 }
+
+func (c *Conn) disconnect(reason string) { c.Abort(Errorf(Unavailable, "%s", reason)) }
 
 func (c *Conn) register(h Hello, info server.ClientInfo) error {
 	registered, err := invoke(c.ctx, c, mq.OpOpenConnection, mq.Topology.OpenConnection, mq.ConnectionRequest{
 		VHost:      mq.DefaultVHost,
 		Describe:   func() mq.ConnectionInfo { return c.describe(h.Protocol, info) },
-		Disconnect: func(reason string) { c.Abort(Errorf(Unavailable, "%s", reason)) },
+		Disconnect: c.disconnect,
 	})
 	if err != nil {
 		return err

@@ -9,7 +9,6 @@ package jms
 
 import (
 	"cmp"
-	"sync"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/server"
@@ -24,8 +23,7 @@ type Server struct {
 	// MaxBody is the limit on a message body, in bytes.
 	MaxBody int
 
-	now  func() time.Time
-	open sync.Map // *Conn -> server.ClientInfo
+	now func() time.Time
 }
 
 // NewServer returns a Server without connections.
@@ -35,12 +33,4 @@ func NewServer(front *server.Server, h server.Host) *Server {
 		s.now = time.Now
 	}
 	return s
-}
-
-// Clients lists the open connections.
-func (s *Server) Clients() (all []server.ClientInfo) {
-	for _, info := range s.open.Range {
-		all = append(all, info.(server.ClientInfo))
-	}
-	return all
 }

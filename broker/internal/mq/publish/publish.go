@@ -168,6 +168,7 @@ func (s *Service) publish(ctx context.Context, p mq.Publish, mayCross bool) (int
 	s.enablePriorities(p.Message, to)
 	if p.Transaction != nil {
 		countPublished(via.Meter, &p, len(to))
+		countProducer(&p, to)
 		return s.buffer(ctx, p, to, r)
 	}
 	if err := s.awaitRoom(ctx, to, p.Publisher, p.Holder); err != nil {
@@ -179,11 +180,21 @@ func (s *Service) publish(ctx context.Context, p mq.Publish, mayCross bool) (int
 	}
 	m := fromClient(p.Message)
 	if valid := s.validate(ctx, m, to, r); len(valid) > 0 {
+		countProducer(&p, valid)
 		s.send(m, valid, r)
 	} else {
 		r.done(nil)
 	}
 	return len(to), nil
+}
+
+// countProducer lists the publisher among the producers of the queues that have a topic.
+func countProducer(p *mq.Publish, to []mq.Destination) {
+	for _, d := range to {
+		if d.Queue.Topic != "" {
+			p.Producer.Wrote(d.Queue.Topic, p.Message.Exchange, len(p.Message.Body))
+		}
+	}
 }
 
 // validate returns the queues whose schemas accept a message, and notes a refusal in r. It runs on the publisher's

@@ -8,6 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -29,6 +30,8 @@ type Sender struct {
 	Connection uint64
 	// MayRoute reports whether the sender may write to a routing key. If it is nil, the sender may.
 	MayRoute func(key string) bool
+	// Producer counts the message for the queues that get it.
+	Producer ops.Producer
 }
 
 // Bound reports whether the MQTT messages of a tenant can reach a queue. vhost is the tenant's default virtual host.
@@ -69,7 +72,7 @@ func (b *Bridge) publish(ctx context.Context, from Sender, m *mq.Message, done f
 		Connection: mq.Owner{Broker: b.cfg.Broker, Serial: from.Connection}}
 	outcome := &outcome{b, done}
 	queues, err := b.cfg.Messaging.PublishBridged(ctx,
-		mq.Publish{Holder: holder, VHost: VHost(from.Tenant), Message: m, Publisher: outcome})
+		mq.Publish{Holder: holder, VHost: VHost(from.Tenant), Message: m, Publisher: outcome, Producer: from.Producer})
 	if retriable(err) {
 		return errUnavailable
 	}

@@ -91,7 +91,7 @@ func (x *session) nextFinished() *crossing {
 // forward has a timeout, because a queue on a full disk keeps a message without an outcome. The timeout stops the
 // session, which also ends a wait for backpressure.
 func (x *session) forward(c *crossing) {
-	from := bridge.Sender{Tenant: x.tenant, User: x.req.User, Connection: x.conn}
+	from := bridge.Sender{Tenant: x.tenant, User: x.req.User, Connection: x.conn, Producer: x.req.Producer}
 	if x.req.Permissions != nil {
 		from.MayRoute = x.req.Permissions.Route
 	}

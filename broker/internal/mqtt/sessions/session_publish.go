@@ -46,6 +46,7 @@ type publication struct {
 	stateful bool   // it changes replicated state, and so needs an outbox
 	named    bool   // its topic names a Flotilla topic
 	staged   bool   // set when it starts
+	topic    string // the topic that stores it; set when it starts
 	done     func(error)
 }
 
@@ -156,6 +157,7 @@ func (x *session) start(p *publication) error {
 	if err != nil {
 		return err
 	}
+	p.topic = to.Topic
 	if err := x.cross(p); err != nil {
 		return err
 	}
@@ -224,6 +226,9 @@ func (x *session) finish(p *publication, err error) {
 	}
 	if err != nil && willBeRepeated(err) {
 		x.stop(err)
+	}
+	if err == nil {
+		x.req.Producer.Wrote(p.topic, "", len(p.message.Payload))
 	}
 	start := false
 	x.locked(func() {

@@ -116,6 +116,11 @@ func (d *Door) Admit(ctx context.Context, method string) (context.Context, api.S
 	if err := server.AdmitTenant(connOf(ctx), c.Principal); err != nil {
 		return nil, session, d.Status(err)
 	}
+	if c.Principal != (api.Principal{}) {
+		server.NoteRequest(connOf(ctx), c.Principal, c.ClientID, func() string {
+			return strings.Join(metadata.ValueFromIncomingContext(ctx, "user-agent"), " ")
+		})
+	}
 	return context.WithValue(ctx, brokerKey{}, d.Access(c)), session, nil
 }
 

@@ -50,6 +50,7 @@ func (q *Request) Admit(urlToken string) error {
 	if err := s.admit(server.ConnOf(q.HTTP), session.Principal); err != nil {
 		return err
 	}
+	server.NoteRequest(server.ConnOf(q.HTTP), session.Principal, "", q.HTTP.UserAgent)
 	q.session = session
 	q.Caller = api.Caller{
 		Principal: session.Principal, ClientID: s.front.Name, Host: server.HostOf(q.HTTP.RemoteAddr), Listener: s.listener,

@@ -50,7 +50,11 @@ func NewAcceptor(s *server.Server, h server.Host, subprotocols ...string) (*Acce
 // there is one. The caller sets the deadlines of the result.
 func (a *Acceptor) Accept(c *server.Client) (*Conn, error) {
 	a.server.ReadWithin(c, server.LoginTimeout)
-	return a.accept(c.Conn, func() bool { return server.Authenticated(c.Conn) })
+	stream, err := a.accept(c.Conn, func() bool { return server.Authenticated(c.Conn) })
+	if err == nil && stream.WebSocket() {
+		c.NoteWebSocket()
+	}
+	return stream, err
 }
 
 func (a *Acceptor) accept(nc net.Conn, authenticated func() bool) (*Conn, error) {

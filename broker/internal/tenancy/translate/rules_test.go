@@ -75,7 +75,7 @@ var untouched = strings.Fields(`
 	Queue.OperatorPolicy mq.Component Parameter.User Parameter.Value ConnectionRequest.Channels
 	ConnectionInfo.Mechanism ConnectionInfo.Peer ConnectionInfo.Local mq.Transaction Acks.Settler
 	AppendRequest.ID AppendRequest.User hotspots.Partition TopicMetadata.KeyPartitioner Publish.Holder
-	Publish.writer Publish.Queue mq.StreamOptions
+	Publish.writer Publish.Producer Publish.Queue mq.StreamOptions
 	account.Account account.Edit mqadmin.Password`)
 
 type peer struct {

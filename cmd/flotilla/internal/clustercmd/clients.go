@@ -34,7 +34,9 @@ func clusterClientsCommand(a *cli.App) *cobra.Command {
 		Use:   "clients",
 		Short: "List connected Kafka clients",
 		Long: `List the Kafka clients connected to all brokers. Connections with the same host, client.id and
-software share a row. Clients older than Kafka 2.4 do not report their software.`,
+software share a row. Clients older than Kafka 2.4 do not report their software.
+
+"flotilla connection list" shows the connections of all protocols, with their users and rates.`,
 		Example: "  flotilla cluster clients\n  flotilla cluster clients -o json | jq '.clients[].software'",
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

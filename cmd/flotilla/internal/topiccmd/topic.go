@@ -23,7 +23,7 @@ func TopicCommand(a *cli.App) *cobra.Command {
 		Example: "  flotilla topic create orders --partitions 12 --set retention.ms=604800000\n  flotilla topic describe orders",
 	}, topicCreateCommand(a), topicListCommand(a), topicDescribeCommand(a), topicAlterCommand(a),
 		topicDeleteCommand(a), deleteRecordsCommand(a),
-		topicReassignCommand(a), topicLoadCommand(a),
+		topicReassignCommand(a), topicLoadCommand(a), topicProducersCommand(a),
 		topicReadersCommand(a), resetReaderCommand(a), pauseReaderCommand(a), resumeReaderCommand(a),
 		deleteReaderCommand(a))
 }
