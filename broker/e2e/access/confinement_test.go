@@ -90,6 +90,49 @@ func deadLettersAvoidLaterTopics(root manager) {
 	root.wantFirst(permitted, "later.queue", nil, "for the queue")
 }
 
+// Each kind of work queue is declared before one retry queue and after another, and the kinds of those take turns.
+func retryQueuesNeedNoACL(root manager) {
+	type kind struct {
+		name, queueType    string
+		durable, exclusive bool
+	}
+	kinds := []kind{{"durable", "classic", true, false}, {"volatile", "classic", false, false},
+		{"quorum", "quorum", true, false}, {"exclusive", "classic", false, true}, {"stream", "stream", true, false}}
+	sources := kinds[:len(kinds)-1] // a stream has no dead letters
+	ch := root.add("retrying", "", "%2F").confirmingChannel("/")
+	declare := func(name string, k kind, more amqp091.Table) {
+		arguments := amqp091.Table{"x-queue-type": k.queueType}
+		maps.Copy(arguments, more)
+		must(root.T, errorOf(ch.QueueDeclare(name, k.durable, false, k.exclusive, false, arguments)))
+	}
+	for i, k := range kinds {
+		work := "work." + k.name
+		route := byName(work)
+		route["x-message-ttl"] = 0
+		declare(work+".early", sources[i%len(sources)], route)
+		declare(work, k, nil)
+		declare(work+".late", sources[(i+1)%len(sources)], route)
+		var from amqp091.Table
+		if k.queueType == "stream" {
+			from = fromFirst
+		}
+		deliveries, err := ch.Consume(work, "", false, false, false, false, from)
+		must(root.T, err)
+		for _, retry := range []string{work + ".early", work + ".late"} {
+			root.send(ch, "", retry, retry)
+			select {
+			case d := <-deliveries:
+				if string(d.Body) != retry {
+					root.Fatalf("%s has %q, want the dead letter of %s", work, d.Body, retry)
+				}
+				must(root.T, d.Ack(false))
+			case <-time.After(patience):
+				root.Fatalf("the dead letter of %s has not reached %s", retry, work)
+			}
+		}
+	}
+}
+
 func confinedDeadLettersWait(root manager) {
 	ch := root.add("patient", "", "%2F").confirmingChannel("/")
 	arguments := byName("taken")

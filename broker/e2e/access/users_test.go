@@ -118,7 +118,7 @@ func TestUsersOfRabbitMQ(t *testing.T) {
 		{"passwords", passwordsAreKept}, {"definitions", definitionsHaveUsers}, {"tenants", tenantsKeepTheirUsers},
 		{"later topics", deadLettersAvoidLaterTopics}, {"waiting dead letters", confinedDeadLettersWait},
 		{"policy routes", policiesNeedTheirRoutes}, {"promotion", promotionsVoidPasswordsOfAdministrators},
-		{"no password", usersWithoutPasswordsAreManaged},
+		{"no password", usersWithoutPasswordsAreManaged}, {"retry queues", retryQueuesNeedNoACL},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.run(manager{T: t, broker: b, config: b.root}) })
 	}

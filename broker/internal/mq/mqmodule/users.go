@@ -149,7 +149,8 @@ func planChange(s *metadata.State, current mqadmin.User, c mqadmin.UserChange) (
 		cmd.Credentials[m] = credential
 	}
 	onlyPassword := len(next.Tags)+len(next.Permissions)+len(next.Topics) == 0 && len(cmd.Credentials) > 0
-	if s.Level < feature.HostPermissions && onlyPassword && !current.Exists() {
+	// ByTag can be set below the level if the caller's ACLs have changed during the call. AlterAccount is then refused.
+	if s.Level < feature.HostPermissions && onlyPassword && !current.Exists() && !c.ByTag {
 		return &metadata.AlterUser{Name: c.Name, Set: cmd.Credentials}, nil
 	}
 	return cmd, nil

@@ -113,6 +113,9 @@ func (t *Topology) AlterPolicy(ctx context.Context, req mq.AlterPolicy) (none st
 				return none, err
 			}
 		}
+		if err := t.checkConfinement(req.Confined); err != nil {
+			return none, err
+		}
 		req.ApplyTo = cmp.Or(req.ApplyTo, "all")
 		verb, e = registry.Put, policyEntry(req.Policy)
 	}

@@ -112,6 +112,9 @@ func (t *Topology) create(ctx context.Context, req mq.DeclareQueue) (none mq.Que
 			return none, err
 		}
 	}
+	if err := t.checkConfinement(req.Confined); err != nil {
+		return none, err
+	}
 	if err := t.registry.Join(ctx); err != nil {
 		return none, err
 	}
@@ -129,6 +132,15 @@ func (t *Topology) create(ctx context.Context, req mq.DeclareQueue) (none mq.Que
 		return none, err
 	}
 	return mq.QueueStatus{Queue: *q, Leader: q.Home}, nil
+}
+
+// checkConfinement keeps the mark of a confined queue or policy from brokers that cannot read it. Permissions and tags
+// need the same level, but the authorizer also sets the mark if the caller's ACLs change between two of its checks.
+func (t *Topology) checkConfinement(confined bool) error {
+	if !confined {
+		return nil
+	}
+	return t.requireLevel(feature.HostPermissions, "a dead-letter route without an ACL")
 }
 
 func (t *Topology) holderFor(req mq.DeclareQueue) mq.Owner {
