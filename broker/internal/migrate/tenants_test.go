@@ -1,6 +1,7 @@
 package migrate_test
 
 import (
+	"bytes"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -54,15 +55,20 @@ func TestGenerateTenants(t *testing.T) {
 	if *binary == "" || *fixture == "" || exec.Command(*binary, "tenant", "list", "--help").Run() != nil {
 		t.Skip("needs -fixture, and a -binary that has tenants")
 	}
-	lease := try(ports.Reserve(2)).must(t)
+	lease := try(ports.Reserve(3)).must(t)
 	defer lease.Release()
 	tlsDir, _ := certificates(t)
 	ca, objects := authority(filepath.Dir(tlsDir)), t.TempDir()
-	c := try(procs.NewCluster(procs.Config{Binary: *binary, Brokers: 1, Kafka: true, Extra: []string{
-		"--offsets-partitions=1", "--tls-dir", tlsDir, "--pubsub-addr", lease.Addrs[0], "--amqp-addr", lease.Addrs[1],
-		"--object-store", "file://" + objects}})).must(t)
+	flags := []string{"--offsets-partitions=1", "--tls-dir", tlsDir, "--pubsub-addr", lease.Addrs[0],
+		"--amqp-addr", lease.Addrs[1], "--object-store", "file://" + objects}
+	help := try(exec.Command(*binary, "broker", "--help").Output()).must(t)
+	if name := "--" + managementProtocol + "-addr"; bytes.Contains(help, []byte(name)) {
+		flags = append(flags, name, lease.Addrs[2])
+	}
+	c := try(procs.NewCluster(procs.Config{Binary: *binary, Brokers: 1, Kafka: true, Extra: flags})).must(t)
 	defer c.Close()
-	at := addresses{grpc: c.Addrs()[0], kafka: c.KafkaAddrs()[0], pubsub: lease.Addrs[0], amqp: lease.Addrs[1]}
+	at := addresses{grpc: c.Addrs()[0], kafka: c.KafkaAddrs()[0], pubsub: lease.Addrs[0], amqp: lease.Addrs[1],
+		later: func(protocol string) string { return map[string]string{managementProtocol: lease.Addrs[2]}[protocol] }}
 	generate(t, c, ca.as(t, at, "admin"), []kind{{name: "tenant", write: ca.writeTenant}}, objects, tenantFixtures)
 }
 
@@ -85,6 +91,9 @@ func (a authority) writeTenant(s *session, name string) {
 	for _, k := range tenantKinds {
 		s.Run(k.name, func(t *testing.T) { k.write(connect(t, root.at), k.name) })
 	}
+	if feature.Level(try(s.admin.Status(s.ctx)).must(s).FeatureLevel) >= feature.HostPermissions {
+		writeConfinement(connect(s.T, root.at), a.as(s.T, s.at, sponsor+"@"+tenant.Key))
+	}
 }
 
 func (a authority) checkTenant(t *testing.T, at addresses, tenant client.Tenant, level feature.Level) {
@@ -98,13 +107,21 @@ func (a authority) checkTenant(t *testing.T, at addresses, tenant client.Tenant,
 	equal(t, "the administrator sees orders", slices.Contains(try(listAs("root")).must(t), orders), true)
 
 	root := connect(t, a.as(t, at, "root@"+tenant.Key))
-	equal(t, "users", len(try(root.admin.ListUsers(root.ctx)).must(t)), 2)
+	users := 2
+	if level >= feature.HostPermissions {
+		users += 2 // those of writeConfinement
+	}
+	equal(t, "users", len(try(root.admin.ListUsers(root.ctx)).must(t)), users)
 	equal(t, "ACLs", try(root.admin.ListACLs(root.ctx, client.ACL{})).must(t), aclsOf("reader"))
 	equal(t, "records", valuesOf(root.read("orders", 0, false)), []string{tenant.Name})
 	for _, k := range tenantKinds {
 		if k.since <= level {
 			t.Run(k.name, func(t *testing.T) { k.check(connect(t, root.at), k.name) })
 		}
+	}
+	if level >= feature.HostPermissions {
+		t.Run("confined", func(t *testing.T) { checkConfinement(connect(t, root.at)) })
+		checkPasswordSetByTag(connect(t, root.at), listAs)
 	}
 }
 
