@@ -48,6 +48,7 @@ var administration = map[string]string{
 	"Schemas/RegisterSchema": "RegisterSchema", "Schemas/DeleteSchemas": "DeleteSchemas",
 	"Schemas/AlterSchemaConfig": "AlterSchemaConfig",
 
+	"MQTT/DeleteMQTTRetained": "DeleteMQTTRetained",
 	"MQTT/DeleteMQTTSessions": "DeleteMQTTSessions", "Readers/AlterReader": "AlterReader",
 
 	"Connections/CloseClientConnection": "CloseClientConnection",
@@ -78,6 +79,8 @@ Security/ListQuotas Transactions/FindCoordinator Transactions/Init Transactions/
 Transactions/List Transactions/Describe Produce Fetch ListOffsets Metadata OffsetCommit OffsetFetch FindCoordinator
 JoinGroup Heartbeat Storage/ListBackups Storage/VerifyBackup Storage/DescribeStorage Storage/DescribeTopicStorage
 Backups/ListBackupProgress
+MQTT/DescribeMQTTSession MQTT/ListMQTTRetained Inspection/DescribeDeadLetters Inspection/DescribeShards
+Inspection/ListPulsarSubscriptions
 Mirrors/MirrorStatus Keys/ReadKey Keys/AppendKey
 LeaveGroup SyncGroup DescribeGroups ListGroups SASLHandshake ApiVersions InitProducerID OffsetForLeaderEpoch
 AddPartitionsToTxn AddOffsetsToTxn EndTxn TxnOffsetCommit DescribeACLs DescribeConfigs AlterReplicaLogDirs

@@ -53,7 +53,7 @@ func testActions(parent suite) {
 		{"tasks", "consumer-group", "tasks-group", "", "fetch by offset", ""},
 		{"plain", "share-group", "share", "", "", ""},
 		{"plain", "stream-consumer", "replay", "x-stream-offset", "its client", "its client"},
-		{"tasks", "queue", "tasks", "", "", "'flotilla topic delete tasks'"},
+		{"tasks", "queue", "tasks", "", "", "'flotilla topic readers tasks'"},
 		{"tasks", "subscription", "tasks-named", "", "", ""},
 		{"tasks", "subscription", "tasks-as-queue", "", "", ""},
 		{"tasks", "pubsub-subscription", "tasks-pubsub", "", "", ""},

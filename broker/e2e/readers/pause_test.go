@@ -146,7 +146,7 @@ func testJMSSubscription(s suite) {
 	s.await(r.Topic, "", "jms-subscription "+r.Name+" jms 1 0 1 paused")
 	s.must(s.admin.ResumeReader(s.Context(), r))
 	exchange("", "MESSAGE")
-	s.refused(s.admin.DeleteReader(s.Context(), r), client.CodePolicyViolation, "flotilla topic delete")
+	s.refused(s.admin.DeleteReader(s.Context(), r), client.CodePolicyViolation, "deleted with its topic")
 	s.must(conn.Close())
 	s.await(r.Topic, "", "jms-subscription "+r.Name+" jms 1 0 0")
 	s.ok(s.admin.ResetReader(s.Context(), r, client.Latest(), false))

@@ -19,6 +19,12 @@ func auditDelete(c *ops.Call) ops.Event {
 		Details: ops.Details{"deleted": len(*c.Result.(*[]string)), "offline_ms": req.OfflineMs}}
 }
 
+func auditDeleteRetained(c *ops.Call) ops.Event {
+	topic := c.Arg.(*DeleteRetainedRequest).Topic
+	return ops.Event{On: ops.On("mqtt-topic", tenancy.OfCaller(c.Caller()).Qualify(topic[:min(len(topic), MaxFilter)])),
+		Details: ops.Details{"deleted": *c.Result.(*bool)}}
+}
+
 func onSessions(c *ops.Call, clientIDs ...string) []string {
 	names := make([]string, min(len(clientIDs), ops.NamesMax))
 	for i := range names {

@@ -30,6 +30,21 @@ func authorizePublish(g ops.Guard) error {
 	return device{acls: g.Permissions}.Publish(topic)
 }
 
+// authorizeListRetained admits a caller that may use some topic, and has the listing check each message.
+func authorizeListRetained(g ops.Guard) error {
+	d := device{acls: ops.Permissions{Authority: g.Authority, Who: new(*g.Who)}}
+	g.Arg.(*RetainedRequest).Permissions = d
+	return d.admit()
+}
+
+// authorizeDeleteRetained asks for the permission that a client needs to publish to the topic.
+func authorizeDeleteRetained(g ops.Guard) error {
+	d := device{acls: ops.Permissions{Authority: g.Authority, Who: new(*g.Who)}}
+	req := g.Arg.(*DeleteRetainedRequest)
+	req.User, req.Permissions = g.Who.Principal.Name, d
+	return d.Publish(req.Topic)
+}
+
 // device implements Permissions with the ACLs in force.
 type device struct {
 	acls  ops.Permissions

@@ -89,6 +89,14 @@ func (m *Message) Size() int {
 	return n
 }
 
+// ExpiresMs returns when the message expires, in Unix time, or 0 if it does not.
+func (m *Message) ExpiresMs() int64 {
+	if !m.Expires {
+		return 0
+	}
+	return m.Time.UnixMilli() + 1000*int64(m.Expiry)
+}
+
 // ConnectRequest opens or resumes a session.
 type ConnectRequest struct {
 	// ClientID is not empty.

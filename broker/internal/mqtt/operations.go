@@ -14,6 +14,9 @@ type Operations interface {
 	AdmitMQTT(context.Context, Traffic) (Traffic, error)
 	ListMQTTSessions(context.Context, ListRequest) (SessionPage, error)
 	DeleteMQTTSessions(context.Context, DeleteRequest) ([]string, error)
+	DescribeMQTTSession(ctx context.Context, clientID string) (SessionDetails, error)
+	ListMQTTRetained(context.Context, RetainedRequest) (RetainedPage, error)
+	DeleteMQTTRetained(context.Context, DeleteRetainedRequest) (deleted bool, _ error)
 }
 
 // Each tenant has sessions and topics of its own, so no name is translated.
@@ -32,6 +35,15 @@ var (
 		Resource: api.ResourceCluster, Permission: api.OpDescribe, Tenant: ops.InContext})
 	OpDeleteMQTTSessions = ops.Declare(Operations.DeleteMQTTSessions, &ops.Op{Name: "DeleteMQTTSessions",
 		Resource: api.ResourceCluster, Permission: api.OpAlter, Tenant: ops.InContext, Audited: true, Audit: auditDelete})
+	OpDescribeMQTTSession = ops.Declare(Operations.DescribeMQTTSession, &ops.Op{Name: "DescribeMQTTSession",
+		Resource: api.ResourceCluster, Permission: api.OpDescribe, Tenant: ops.InContext})
+
+	OpListMQTTRetained = ops.Declare(Operations.ListMQTTRetained, &ops.Op{Name: "ListMQTTRetained",
+		Resource: api.ResourceMQTTTopic, Permission: api.OpRead, Authorize: authorizeListRetained,
+		Tenant: ops.InContext, Quota: ops.FetchBytes})
+	OpDeleteMQTTRetained = ops.Declare(Operations.DeleteMQTTRetained, &ops.Op{Name: "DeleteMQTTRetained",
+		Resource: api.ResourceMQTTTopic, Permission: api.OpWrite, Authorize: authorizeDeleteRetained,
+		Tenant: ops.InContext, Quota: ops.ProduceBytes, Audited: true, Audit: auditDeleteRetained})
 )
 
 func routed(c *ops.Call) (messages, bytes int) {

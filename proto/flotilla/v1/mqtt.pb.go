@@ -342,6 +342,643 @@ func (x *DeleteMQTTSessionsResponse) GetDeleted() []string {
 	return nil
 }
 
+type DescribeMQTTSessionRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ClientId      string                 `protobuf:"bytes,1,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeMQTTSessionRequest) Reset() {
+	*x = DescribeMQTTSessionRequest{}
+	mi := &file_flotilla_v1_mqtt_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeMQTTSessionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeMQTTSessionRequest) ProtoMessage() {}
+
+func (x *DescribeMQTTSessionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_mqtt_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeMQTTSessionRequest.ProtoReflect.Descriptor instead.
+func (*DescribeMQTTSessionRequest) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_mqtt_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *DescribeMQTTSessionRequest) GetClientId() string {
+	if x != nil {
+		return x.ClientId
+	}
+	return ""
+}
+
+type DescribeMQTTSessionResponse struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Session *MQTTSession           `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
+	// The first 1,000 stored subscriptions, sorted by filter.
+	Subscriptions []*MQTTSubscription `protobuf:"bytes,2,rep,name=subscriptions,proto3" json:"subscriptions,omitempty"`
+	// Unset if the session has no will.
+	Will *MQTTWill `protobuf:"bytes,3,opt,name=will,proto3" json:"will,omitempty"`
+	// The mirror that the session follows, or empty.
+	Mirror string `protobuf:"bytes,4,opt,name=mirror,proto3" json:"mirror,omitempty"`
+	// Up to 20 topics that the session reads outside shared subscriptions.
+	Backlogs []*MQTTBacklog `protobuf:"bytes,5,rep,name=backlogs,proto3" json:"backlogs,omitempty"`
+	// The session may read further topics, which are beyond the limit or hidden from the caller.
+	MoreTopics    bool `protobuf:"varint,6,opt,name=more_topics,json=moreTopics,proto3" json:"more_topics,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeMQTTSessionResponse) Reset() {
+	*x = DescribeMQTTSessionResponse{}
+	mi := &file_flotilla_v1_mqtt_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeMQTTSessionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeMQTTSessionResponse) ProtoMessage() {}
+
+func (x *DescribeMQTTSessionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_mqtt_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeMQTTSessionResponse.ProtoReflect.Descriptor instead.
+func (*DescribeMQTTSessionResponse) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_mqtt_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *DescribeMQTTSessionResponse) GetSession() *MQTTSession {
+	if x != nil {
+		return x.Session
+	}
+	return nil
+}
+
+func (x *DescribeMQTTSessionResponse) GetSubscriptions() []*MQTTSubscription {
+	if x != nil {
+		return x.Subscriptions
+	}
+	return nil
+}
+
+func (x *DescribeMQTTSessionResponse) GetWill() *MQTTWill {
+	if x != nil {
+		return x.Will
+	}
+	return nil
+}
+
+func (x *DescribeMQTTSessionResponse) GetMirror() string {
+	if x != nil {
+		return x.Mirror
+	}
+	return ""
+}
+
+func (x *DescribeMQTTSessionResponse) GetBacklogs() []*MQTTBacklog {
+	if x != nil {
+		return x.Backlogs
+	}
+	return nil
+}
+
+func (x *DescribeMQTTSessionResponse) GetMoreTopics() bool {
+	if x != nil {
+		return x.MoreTopics
+	}
+	return false
+}
+
+type MQTTSubscription struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Filter            string                 `protobuf:"bytes,1,opt,name=filter,proto3" json:"filter,omitempty"`
+	Qos               int32                  `protobuf:"varint,2,opt,name=qos,proto3" json:"qos,omitempty"`
+	NoLocal           bool                   `protobuf:"varint,3,opt,name=no_local,json=noLocal,proto3" json:"no_local,omitempty"`
+	RetainAsPublished bool                   `protobuf:"varint,4,opt,name=retain_as_published,json=retainAsPublished,proto3" json:"retain_as_published,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *MQTTSubscription) Reset() {
+	*x = MQTTSubscription{}
+	mi := &file_flotilla_v1_mqtt_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MQTTSubscription) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MQTTSubscription) ProtoMessage() {}
+
+func (x *MQTTSubscription) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_mqtt_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MQTTSubscription.ProtoReflect.Descriptor instead.
+func (*MQTTSubscription) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_mqtt_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *MQTTSubscription) GetFilter() string {
+	if x != nil {
+		return x.Filter
+	}
+	return ""
+}
+
+func (x *MQTTSubscription) GetQos() int32 {
+	if x != nil {
+		return x.Qos
+	}
+	return 0
+}
+
+func (x *MQTTSubscription) GetNoLocal() bool {
+	if x != nil {
+		return x.NoLocal
+	}
+	return false
+}
+
+func (x *MQTTSubscription) GetRetainAsPublished() bool {
+	if x != nil {
+		return x.RetainAsPublished
+	}
+	return false
+}
+
+type MQTTWill struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Topic         string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Qos           int32                  `protobuf:"varint,2,opt,name=qos,proto3" json:"qos,omitempty"`
+	Retain        bool                   `protobuf:"varint,3,opt,name=retain,proto3" json:"retain,omitempty"`
+	DelaySeconds  uint32                 `protobuf:"varint,4,opt,name=delay_seconds,json=delaySeconds,proto3" json:"delay_seconds,omitempty"`
+	PayloadBytes  int64                  `protobuf:"varint,5,opt,name=payload_bytes,json=payloadBytes,proto3" json:"payload_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MQTTWill) Reset() {
+	*x = MQTTWill{}
+	mi := &file_flotilla_v1_mqtt_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MQTTWill) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MQTTWill) ProtoMessage() {}
+
+func (x *MQTTWill) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_mqtt_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MQTTWill.ProtoReflect.Descriptor instead.
+func (*MQTTWill) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_mqtt_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *MQTTWill) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *MQTTWill) GetQos() int32 {
+	if x != nil {
+		return x.Qos
+	}
+	return 0
+}
+
+func (x *MQTTWill) GetRetain() bool {
+	if x != nil {
+		return x.Retain
+	}
+	return false
+}
+
+func (x *MQTTWill) GetDelaySeconds() uint32 {
+	if x != nil {
+		return x.DelaySeconds
+	}
+	return 0
+}
+
+func (x *MQTTWill) GetPayloadBytes() int64 {
+	if x != nil {
+		return x.PayloadBytes
+	}
+	return 0
+}
+
+// MQTTBacklog is what a session has not acknowledged of one topic. A figure is -1 if it is unknown.
+type MQTTBacklog struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Topic         string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Messages      int64                  `protobuf:"varint,2,opt,name=messages,proto3" json:"messages,omitempty"`
+	InFlight      int64                  `protobuf:"varint,3,opt,name=in_flight,json=inFlight,proto3" json:"in_flight,omitempty"`
+	AgeMs         int64                  `protobuf:"varint,4,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MQTTBacklog) Reset() {
+	*x = MQTTBacklog{}
+	mi := &file_flotilla_v1_mqtt_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MQTTBacklog) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MQTTBacklog) ProtoMessage() {}
+
+func (x *MQTTBacklog) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_mqtt_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MQTTBacklog.ProtoReflect.Descriptor instead.
+func (*MQTTBacklog) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_mqtt_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *MQTTBacklog) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *MQTTBacklog) GetMessages() int64 {
+	if x != nil {
+		return x.Messages
+	}
+	return 0
+}
+
+func (x *MQTTBacklog) GetInFlight() int64 {
+	if x != nil {
+		return x.InFlight
+	}
+	return 0
+}
+
+func (x *MQTTBacklog) GetAgeMs() int64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
+type ListMQTTRetainedRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// An MQTT topic filter, such as "#".
+	Filter string `protobuf:"bytes,1,opt,name=filter,proto3" json:"filter,omitempty"`
+	// The next_page_token of the previous response.
+	PageToken     string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListMQTTRetainedRequest) Reset() {
+	*x = ListMQTTRetainedRequest{}
+	mi := &file_flotilla_v1_mqtt_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListMQTTRetainedRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListMQTTRetainedRequest) ProtoMessage() {}
+
+func (x *ListMQTTRetainedRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_mqtt_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListMQTTRetainedRequest.ProtoReflect.Descriptor instead.
+func (*ListMQTTRetainedRequest) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_mqtt_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ListMQTTRetainedRequest) GetFilter() string {
+	if x != nil {
+		return x.Filter
+	}
+	return ""
+}
+
+func (x *ListMQTTRetainedRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+type ListMQTTRetainedResponse struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Messages []*MQTTRetainedMessage `protobuf:"bytes,1,rep,name=messages,proto3" json:"messages,omitempty"`
+	// Empty on the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListMQTTRetainedResponse) Reset() {
+	*x = ListMQTTRetainedResponse{}
+	mi := &file_flotilla_v1_mqtt_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListMQTTRetainedResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListMQTTRetainedResponse) ProtoMessage() {}
+
+func (x *ListMQTTRetainedResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_mqtt_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListMQTTRetainedResponse.ProtoReflect.Descriptor instead.
+func (*ListMQTTRetainedResponse) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_mqtt_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ListMQTTRetainedResponse) GetMessages() []*MQTTRetainedMessage {
+	if x != nil {
+		return x.Messages
+	}
+	return nil
+}
+
+func (x *ListMQTTRetainedResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+type MQTTRetainedMessage struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Topic       string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Payload     []byte                 `protobuf:"bytes,2,opt,name=payload,proto3" json:"payload,omitempty"`
+	Qos         int32                  `protobuf:"varint,3,opt,name=qos,proto3" json:"qos,omitempty"`
+	ContentType string                 `protobuf:"bytes,4,opt,name=content_type,json=contentType,proto3" json:"content_type,omitempty"`
+	// The client that published the message.
+	ClientId string `protobuf:"bytes,5,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
+	// Both are in Unix time. expires_ms is 0 if the message does not expire.
+	PublishedMs   int64 `protobuf:"varint,6,opt,name=published_ms,json=publishedMs,proto3" json:"published_ms,omitempty"`
+	ExpiresMs     int64 `protobuf:"varint,7,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MQTTRetainedMessage) Reset() {
+	*x = MQTTRetainedMessage{}
+	mi := &file_flotilla_v1_mqtt_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MQTTRetainedMessage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MQTTRetainedMessage) ProtoMessage() {}
+
+func (x *MQTTRetainedMessage) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_mqtt_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MQTTRetainedMessage.ProtoReflect.Descriptor instead.
+func (*MQTTRetainedMessage) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_mqtt_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *MQTTRetainedMessage) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *MQTTRetainedMessage) GetPayload() []byte {
+	if x != nil {
+		return x.Payload
+	}
+	return nil
+}
+
+func (x *MQTTRetainedMessage) GetQos() int32 {
+	if x != nil {
+		return x.Qos
+	}
+	return 0
+}
+
+func (x *MQTTRetainedMessage) GetContentType() string {
+	if x != nil {
+		return x.ContentType
+	}
+	return ""
+}
+
+func (x *MQTTRetainedMessage) GetClientId() string {
+	if x != nil {
+		return x.ClientId
+	}
+	return ""
+}
+
+func (x *MQTTRetainedMessage) GetPublishedMs() int64 {
+	if x != nil {
+		return x.PublishedMs
+	}
+	return 0
+}
+
+func (x *MQTTRetainedMessage) GetExpiresMs() int64 {
+	if x != nil {
+		return x.ExpiresMs
+	}
+	return 0
+}
+
+type DeleteMQTTRetainedRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// An MQTT topic, without wildcards.
+	Topic         string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteMQTTRetainedRequest) Reset() {
+	*x = DeleteMQTTRetainedRequest{}
+	mi := &file_flotilla_v1_mqtt_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteMQTTRetainedRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteMQTTRetainedRequest) ProtoMessage() {}
+
+func (x *DeleteMQTTRetainedRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_mqtt_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteMQTTRetainedRequest.ProtoReflect.Descriptor instead.
+func (*DeleteMQTTRetainedRequest) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_mqtt_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *DeleteMQTTRetainedRequest) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+type DeleteMQTTRetainedResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// False if the topic had no retained message.
+	Deleted       bool `protobuf:"varint,1,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteMQTTRetainedResponse) Reset() {
+	*x = DeleteMQTTRetainedResponse{}
+	mi := &file_flotilla_v1_mqtt_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteMQTTRetainedResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteMQTTRetainedResponse) ProtoMessage() {}
+
+func (x *DeleteMQTTRetainedResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_mqtt_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteMQTTRetainedResponse.ProtoReflect.Descriptor instead.
+func (*DeleteMQTTRetainedResponse) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_mqtt_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *DeleteMQTTRetainedResponse) GetDeleted() bool {
+	if x != nil {
+		return x.Deleted
+	}
+	return false
+}
+
 var File_flotilla_v1_mqtt_proto protoreflect.FileDescriptor
 
 const file_flotilla_v1_mqtt_proto_rawDesc = "" +
@@ -372,10 +1009,59 @@ const file_flotilla_v1_mqtt_proto_rawDesc = "" +
 	"\n" +
 	"offline_ms\x18\x02 \x01(\x03R\tofflineMs\"6\n" +
 	"\x1aDeleteMQTTSessionsResponse\x12\x18\n" +
-	"\adeleted\x18\x01 \x03(\tR\adeleted2\xce\x01\n" +
+	"\adeleted\x18\x01 \x03(\tR\adeleted\"9\n" +
+	"\x1aDescribeMQTTSessionRequest\x12\x1b\n" +
+	"\tclient_id\x18\x01 \x01(\tR\bclientId\"\xb0\x02\n" +
+	"\x1bDescribeMQTTSessionResponse\x122\n" +
+	"\asession\x18\x01 \x01(\v2\x18.flotilla.v1.MQTTSessionR\asession\x12C\n" +
+	"\rsubscriptions\x18\x02 \x03(\v2\x1d.flotilla.v1.MQTTSubscriptionR\rsubscriptions\x12)\n" +
+	"\x04will\x18\x03 \x01(\v2\x15.flotilla.v1.MQTTWillR\x04will\x12\x16\n" +
+	"\x06mirror\x18\x04 \x01(\tR\x06mirror\x124\n" +
+	"\bbacklogs\x18\x05 \x03(\v2\x18.flotilla.v1.MQTTBacklogR\bbacklogs\x12\x1f\n" +
+	"\vmore_topics\x18\x06 \x01(\bR\n" +
+	"moreTopics\"\x87\x01\n" +
+	"\x10MQTTSubscription\x12\x16\n" +
+	"\x06filter\x18\x01 \x01(\tR\x06filter\x12\x10\n" +
+	"\x03qos\x18\x02 \x01(\x05R\x03qos\x12\x19\n" +
+	"\bno_local\x18\x03 \x01(\bR\anoLocal\x12.\n" +
+	"\x13retain_as_published\x18\x04 \x01(\bR\x11retainAsPublished\"\x94\x01\n" +
+	"\bMQTTWill\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x10\n" +
+	"\x03qos\x18\x02 \x01(\x05R\x03qos\x12\x16\n" +
+	"\x06retain\x18\x03 \x01(\bR\x06retain\x12#\n" +
+	"\rdelay_seconds\x18\x04 \x01(\rR\fdelaySeconds\x12#\n" +
+	"\rpayload_bytes\x18\x05 \x01(\x03R\fpayloadBytes\"s\n" +
+	"\vMQTTBacklog\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1a\n" +
+	"\bmessages\x18\x02 \x01(\x03R\bmessages\x12\x1b\n" +
+	"\tin_flight\x18\x03 \x01(\x03R\binFlight\x12\x15\n" +
+	"\x06age_ms\x18\x04 \x01(\x03R\x05ageMs\"P\n" +
+	"\x17ListMQTTRetainedRequest\x12\x16\n" +
+	"\x06filter\x18\x01 \x01(\tR\x06filter\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x02 \x01(\tR\tpageToken\"\x80\x01\n" +
+	"\x18ListMQTTRetainedResponse\x12<\n" +
+	"\bmessages\x18\x01 \x03(\v2 .flotilla.v1.MQTTRetainedMessageR\bmessages\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xd9\x01\n" +
+	"\x13MQTTRetainedMessage\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x18\n" +
+	"\apayload\x18\x02 \x01(\fR\apayload\x12\x10\n" +
+	"\x03qos\x18\x03 \x01(\x05R\x03qos\x12!\n" +
+	"\fcontent_type\x18\x04 \x01(\tR\vcontentType\x12\x1b\n" +
+	"\tclient_id\x18\x05 \x01(\tR\bclientId\x12!\n" +
+	"\fpublished_ms\x18\x06 \x01(\x03R\vpublishedMs\x12\x1d\n" +
+	"\n" +
+	"expires_ms\x18\a \x01(\x03R\texpiresMs\"1\n" +
+	"\x19DeleteMQTTRetainedRequest\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\"6\n" +
+	"\x1aDeleteMQTTRetainedResponse\x12\x18\n" +
+	"\adeleted\x18\x01 \x01(\bR\adeleted2\x80\x04\n" +
 	"\x04MQTT\x12_\n" +
 	"\x10ListMQTTSessions\x12$.flotilla.v1.ListMQTTSessionsRequest\x1a%.flotilla.v1.ListMQTTSessionsResponse\x12e\n" +
-	"\x12DeleteMQTTSessions\x12&.flotilla.v1.DeleteMQTTSessionsRequest\x1a'.flotilla.v1.DeleteMQTTSessionsResponseB?Z=github.com/flotilla-log/flotilla/proto/flotilla/v1;flotillav1b\x06proto3"
+	"\x12DeleteMQTTSessions\x12&.flotilla.v1.DeleteMQTTSessionsRequest\x1a'.flotilla.v1.DeleteMQTTSessionsResponse\x12h\n" +
+	"\x13DescribeMQTTSession\x12'.flotilla.v1.DescribeMQTTSessionRequest\x1a(.flotilla.v1.DescribeMQTTSessionResponse\x12_\n" +
+	"\x10ListMQTTRetained\x12$.flotilla.v1.ListMQTTRetainedRequest\x1a%.flotilla.v1.ListMQTTRetainedResponse\x12e\n" +
+	"\x12DeleteMQTTRetained\x12&.flotilla.v1.DeleteMQTTRetainedRequest\x1a'.flotilla.v1.DeleteMQTTRetainedResponseB?Z=github.com/flotilla-log/flotilla/proto/flotilla/v1;flotillav1b\x06proto3"
 
 var (
 	file_flotilla_v1_mqtt_proto_rawDescOnce sync.Once
@@ -389,25 +1075,46 @@ func file_flotilla_v1_mqtt_proto_rawDescGZIP() []byte {
 	return file_flotilla_v1_mqtt_proto_rawDescData
 }
 
-var file_flotilla_v1_mqtt_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_flotilla_v1_mqtt_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_flotilla_v1_mqtt_proto_goTypes = []any{
-	(*ListMQTTSessionsRequest)(nil),    // 0: flotilla.v1.ListMQTTSessionsRequest
-	(*ListMQTTSessionsResponse)(nil),   // 1: flotilla.v1.ListMQTTSessionsResponse
-	(*MQTTSession)(nil),                // 2: flotilla.v1.MQTTSession
-	(*DeleteMQTTSessionsRequest)(nil),  // 3: flotilla.v1.DeleteMQTTSessionsRequest
-	(*DeleteMQTTSessionsResponse)(nil), // 4: flotilla.v1.DeleteMQTTSessionsResponse
+	(*ListMQTTSessionsRequest)(nil),     // 0: flotilla.v1.ListMQTTSessionsRequest
+	(*ListMQTTSessionsResponse)(nil),    // 1: flotilla.v1.ListMQTTSessionsResponse
+	(*MQTTSession)(nil),                 // 2: flotilla.v1.MQTTSession
+	(*DeleteMQTTSessionsRequest)(nil),   // 3: flotilla.v1.DeleteMQTTSessionsRequest
+	(*DeleteMQTTSessionsResponse)(nil),  // 4: flotilla.v1.DeleteMQTTSessionsResponse
+	(*DescribeMQTTSessionRequest)(nil),  // 5: flotilla.v1.DescribeMQTTSessionRequest
+	(*DescribeMQTTSessionResponse)(nil), // 6: flotilla.v1.DescribeMQTTSessionResponse
+	(*MQTTSubscription)(nil),            // 7: flotilla.v1.MQTTSubscription
+	(*MQTTWill)(nil),                    // 8: flotilla.v1.MQTTWill
+	(*MQTTBacklog)(nil),                 // 9: flotilla.v1.MQTTBacklog
+	(*ListMQTTRetainedRequest)(nil),     // 10: flotilla.v1.ListMQTTRetainedRequest
+	(*ListMQTTRetainedResponse)(nil),    // 11: flotilla.v1.ListMQTTRetainedResponse
+	(*MQTTRetainedMessage)(nil),         // 12: flotilla.v1.MQTTRetainedMessage
+	(*DeleteMQTTRetainedRequest)(nil),   // 13: flotilla.v1.DeleteMQTTRetainedRequest
+	(*DeleteMQTTRetainedResponse)(nil),  // 14: flotilla.v1.DeleteMQTTRetainedResponse
 }
 var file_flotilla_v1_mqtt_proto_depIdxs = []int32{
-	2, // 0: flotilla.v1.ListMQTTSessionsResponse.sessions:type_name -> flotilla.v1.MQTTSession
-	0, // 1: flotilla.v1.MQTT.ListMQTTSessions:input_type -> flotilla.v1.ListMQTTSessionsRequest
-	3, // 2: flotilla.v1.MQTT.DeleteMQTTSessions:input_type -> flotilla.v1.DeleteMQTTSessionsRequest
-	1, // 3: flotilla.v1.MQTT.ListMQTTSessions:output_type -> flotilla.v1.ListMQTTSessionsResponse
-	4, // 4: flotilla.v1.MQTT.DeleteMQTTSessions:output_type -> flotilla.v1.DeleteMQTTSessionsResponse
-	3, // [3:5] is the sub-list for method output_type
-	1, // [1:3] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	2,  // 0: flotilla.v1.ListMQTTSessionsResponse.sessions:type_name -> flotilla.v1.MQTTSession
+	2,  // 1: flotilla.v1.DescribeMQTTSessionResponse.session:type_name -> flotilla.v1.MQTTSession
+	7,  // 2: flotilla.v1.DescribeMQTTSessionResponse.subscriptions:type_name -> flotilla.v1.MQTTSubscription
+	8,  // 3: flotilla.v1.DescribeMQTTSessionResponse.will:type_name -> flotilla.v1.MQTTWill
+	9,  // 4: flotilla.v1.DescribeMQTTSessionResponse.backlogs:type_name -> flotilla.v1.MQTTBacklog
+	12, // 5: flotilla.v1.ListMQTTRetainedResponse.messages:type_name -> flotilla.v1.MQTTRetainedMessage
+	0,  // 6: flotilla.v1.MQTT.ListMQTTSessions:input_type -> flotilla.v1.ListMQTTSessionsRequest
+	3,  // 7: flotilla.v1.MQTT.DeleteMQTTSessions:input_type -> flotilla.v1.DeleteMQTTSessionsRequest
+	5,  // 8: flotilla.v1.MQTT.DescribeMQTTSession:input_type -> flotilla.v1.DescribeMQTTSessionRequest
+	10, // 9: flotilla.v1.MQTT.ListMQTTRetained:input_type -> flotilla.v1.ListMQTTRetainedRequest
+	13, // 10: flotilla.v1.MQTT.DeleteMQTTRetained:input_type -> flotilla.v1.DeleteMQTTRetainedRequest
+	1,  // 11: flotilla.v1.MQTT.ListMQTTSessions:output_type -> flotilla.v1.ListMQTTSessionsResponse
+	4,  // 12: flotilla.v1.MQTT.DeleteMQTTSessions:output_type -> flotilla.v1.DeleteMQTTSessionsResponse
+	6,  // 13: flotilla.v1.MQTT.DescribeMQTTSession:output_type -> flotilla.v1.DescribeMQTTSessionResponse
+	11, // 14: flotilla.v1.MQTT.ListMQTTRetained:output_type -> flotilla.v1.ListMQTTRetainedResponse
+	14, // 15: flotilla.v1.MQTT.DeleteMQTTRetained:output_type -> flotilla.v1.DeleteMQTTRetainedResponse
+	11, // [11:16] is the sub-list for method output_type
+	6,  // [6:11] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_flotilla_v1_mqtt_proto_init() }
@@ -421,7 +1128,7 @@ func file_flotilla_v1_mqtt_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_flotilla_v1_mqtt_proto_rawDesc), len(file_flotilla_v1_mqtt_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

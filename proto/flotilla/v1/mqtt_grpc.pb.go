@@ -19,22 +19,33 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	MQTT_ListMQTTSessions_FullMethodName   = "/flotilla.v1.MQTT/ListMQTTSessions"
-	MQTT_DeleteMQTTSessions_FullMethodName = "/flotilla.v1.MQTT/DeleteMQTTSessions"
+	MQTT_ListMQTTSessions_FullMethodName    = "/flotilla.v1.MQTT/ListMQTTSessions"
+	MQTT_DeleteMQTTSessions_FullMethodName  = "/flotilla.v1.MQTT/DeleteMQTTSessions"
+	MQTT_DescribeMQTTSession_FullMethodName = "/flotilla.v1.MQTT/DescribeMQTTSession"
+	MQTT_ListMQTTRetained_FullMethodName    = "/flotilla.v1.MQTT/ListMQTTRetained"
+	MQTT_DeleteMQTTRetained_FullMethodName  = "/flotilla.v1.MQTT/DeleteMQTTRetained"
 )
 
 // MQTTClient is the client API for MQTT service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// MQTT administers the MQTT sessions of the caller's tenant. Any broker answers. It needs feature level 10, and older
-// brokers answer UNIMPLEMENTED.
+// MQTT administers the sessions and retained messages of the caller's tenant. Any broker answers. It needs feature
+// level 10, and older brokers answer UNIMPLEMENTED.
 type MQTTClient interface {
 	// ListMQTTSessions returns up to 1,000 sessions, sorted by client ID. It needs DESCRIBE on the cluster.
 	ListMQTTSessions(ctx context.Context, in *ListMQTTSessionsRequest, opts ...grpc.CallOption) (*ListMQTTSessionsResponse, error)
 	// DeleteMQTTSessions deletes sessions with their subscriptions and backlogs. It disconnects their clients and
 	// publishes their wills. It needs ALTER on the cluster.
 	DeleteMQTTSessions(ctx context.Context, in *DeleteMQTTSessionsRequest, opts ...grpc.CallOption) (*DeleteMQTTSessionsResponse, error)
+	// DescribeMQTTSession returns the subscriptions, will and backlog of a session. It needs DESCRIBE on the cluster.
+	DescribeMQTTSession(ctx context.Context, in *DescribeMQTTSessionRequest, opts ...grpc.CallOption) (*DescribeMQTTSessionResponse, error)
+	// ListMQTTRetained returns up to 100 retained messages, sorted by topic. It leaves out the MQTT topics on which the
+	// caller lacks READ.
+	ListMQTTRetained(ctx context.Context, in *ListMQTTRetainedRequest, opts ...grpc.CallOption) (*ListMQTTRetainedResponse, error)
+	// DeleteMQTTRetained deletes a retained message by publishing an empty one, which current subscribers receive. It
+	// needs WRITE on the MQTT topic.
+	DeleteMQTTRetained(ctx context.Context, in *DeleteMQTTRetainedRequest, opts ...grpc.CallOption) (*DeleteMQTTRetainedResponse, error)
 }
 
 type mQTTClient struct {
@@ -65,18 +76,56 @@ func (c *mQTTClient) DeleteMQTTSessions(ctx context.Context, in *DeleteMQTTSessi
 	return out, nil
 }
 
+func (c *mQTTClient) DescribeMQTTSession(ctx context.Context, in *DescribeMQTTSessionRequest, opts ...grpc.CallOption) (*DescribeMQTTSessionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeMQTTSessionResponse)
+	err := c.cc.Invoke(ctx, MQTT_DescribeMQTTSession_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *mQTTClient) ListMQTTRetained(ctx context.Context, in *ListMQTTRetainedRequest, opts ...grpc.CallOption) (*ListMQTTRetainedResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListMQTTRetainedResponse)
+	err := c.cc.Invoke(ctx, MQTT_ListMQTTRetained_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *mQTTClient) DeleteMQTTRetained(ctx context.Context, in *DeleteMQTTRetainedRequest, opts ...grpc.CallOption) (*DeleteMQTTRetainedResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteMQTTRetainedResponse)
+	err := c.cc.Invoke(ctx, MQTT_DeleteMQTTRetained_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // MQTTServer is the server API for MQTT service.
 // All implementations must embed UnimplementedMQTTServer
 // for forward compatibility.
 //
-// MQTT administers the MQTT sessions of the caller's tenant. Any broker answers. It needs feature level 10, and older
-// brokers answer UNIMPLEMENTED.
+// MQTT administers the sessions and retained messages of the caller's tenant. Any broker answers. It needs feature
+// level 10, and older brokers answer UNIMPLEMENTED.
 type MQTTServer interface {
 	// ListMQTTSessions returns up to 1,000 sessions, sorted by client ID. It needs DESCRIBE on the cluster.
 	ListMQTTSessions(context.Context, *ListMQTTSessionsRequest) (*ListMQTTSessionsResponse, error)
 	// DeleteMQTTSessions deletes sessions with their subscriptions and backlogs. It disconnects their clients and
 	// publishes their wills. It needs ALTER on the cluster.
 	DeleteMQTTSessions(context.Context, *DeleteMQTTSessionsRequest) (*DeleteMQTTSessionsResponse, error)
+	// DescribeMQTTSession returns the subscriptions, will and backlog of a session. It needs DESCRIBE on the cluster.
+	DescribeMQTTSession(context.Context, *DescribeMQTTSessionRequest) (*DescribeMQTTSessionResponse, error)
+	// ListMQTTRetained returns up to 100 retained messages, sorted by topic. It leaves out the MQTT topics on which the
+	// caller lacks READ.
+	ListMQTTRetained(context.Context, *ListMQTTRetainedRequest) (*ListMQTTRetainedResponse, error)
+	// DeleteMQTTRetained deletes a retained message by publishing an empty one, which current subscribers receive. It
+	// needs WRITE on the MQTT topic.
+	DeleteMQTTRetained(context.Context, *DeleteMQTTRetainedRequest) (*DeleteMQTTRetainedResponse, error)
 	mustEmbedUnimplementedMQTTServer()
 }
 
@@ -92,6 +141,15 @@ func (UnimplementedMQTTServer) ListMQTTSessions(context.Context, *ListMQTTSessio
 }
 func (UnimplementedMQTTServer) DeleteMQTTSessions(context.Context, *DeleteMQTTSessionsRequest) (*DeleteMQTTSessionsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DeleteMQTTSessions not implemented")
+}
+func (UnimplementedMQTTServer) DescribeMQTTSession(context.Context, *DescribeMQTTSessionRequest) (*DescribeMQTTSessionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeMQTTSession not implemented")
+}
+func (UnimplementedMQTTServer) ListMQTTRetained(context.Context, *ListMQTTRetainedRequest) (*ListMQTTRetainedResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListMQTTRetained not implemented")
+}
+func (UnimplementedMQTTServer) DeleteMQTTRetained(context.Context, *DeleteMQTTRetainedRequest) (*DeleteMQTTRetainedResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteMQTTRetained not implemented")
 }
 func (UnimplementedMQTTServer) mustEmbedUnimplementedMQTTServer() {}
 func (UnimplementedMQTTServer) testEmbeddedByValue()              {}
@@ -150,6 +208,60 @@ func _MQTT_DeleteMQTTSessions_Handler(srv interface{}, ctx context.Context, dec 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _MQTT_DescribeMQTTSession_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeMQTTSessionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MQTTServer).DescribeMQTTSession(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: MQTT_DescribeMQTTSession_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MQTTServer).DescribeMQTTSession(ctx, req.(*DescribeMQTTSessionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _MQTT_ListMQTTRetained_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListMQTTRetainedRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MQTTServer).ListMQTTRetained(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: MQTT_ListMQTTRetained_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MQTTServer).ListMQTTRetained(ctx, req.(*ListMQTTRetainedRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _MQTT_DeleteMQTTRetained_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteMQTTRetainedRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MQTTServer).DeleteMQTTRetained(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: MQTT_DeleteMQTTRetained_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MQTTServer).DeleteMQTTRetained(ctx, req.(*DeleteMQTTRetainedRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // MQTT_ServiceDesc is the grpc.ServiceDesc for MQTT service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -164,6 +276,18 @@ var MQTT_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DeleteMQTTSessions",
 			Handler:    _MQTT_DeleteMQTTSessions_Handler,
+		},
+		{
+			MethodName: "DescribeMQTTSession",
+			Handler:    _MQTT_DescribeMQTTSession_Handler,
+		},
+		{
+			MethodName: "ListMQTTRetained",
+			Handler:    _MQTT_ListMQTTRetained_Handler,
+		},
+		{
+			MethodName: "DeleteMQTTRetained",
+			Handler:    _MQTT_DeleteMQTTRetained_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

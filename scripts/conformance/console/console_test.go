@@ -259,7 +259,7 @@ func (p *tab) queues(c *cluster) {
 	if err := taken[0].Reject(ctx, "no such address"); err != nil {
 		c.t.Fatal(err)
 	}
-	p.sees("1 dead letters in mails.dead")
+	p.sees("1 dead letter", "mails.dead")
 	p.click("mails.dead")
 	p.click("Redrive")
 	p.sees("Redrives 1 message of queue mails.dead")

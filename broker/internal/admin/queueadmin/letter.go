@@ -93,7 +93,7 @@ func (r *Redrive) destination(ctx context.Context, d *api.Delivery) (string, err
 	// A topic that is no queue can name a dead-letter queue for its subscriptions.
 	t, err := r.b.DescribeTopic(ctx, to)
 	if err != nil || slices.ContainsFunc(t.Settings, func(s api.TopicSetting) bool {
-		return s.Key == "queue.dead.letter.topic" && s.Value == r.req.From.Queue
+		return s.Key == deadLetterSetting && s.Value == r.req.From.Queue
 	}) {
 		return to, err
 	}

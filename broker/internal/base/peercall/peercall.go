@@ -172,6 +172,7 @@ const (
 	MQTTStored        = 0x0887
 	MQTTTally         = 0x0888
 	MQTTLease         = 0x0889
+	MQTTDescribe      = 0x088F
 )
 
 // Mirrors of MQTT's state.
@@ -341,6 +342,7 @@ var names = map[uint16]string{
 	MQTTStored:            "mqtt.stored",
 	MQTTTally:             "mqtt.tally",
 	MQTTLease:             "mqtt.lease",
+	MQTTDescribe:          "mqtt.describe",
 	ReadersEstimate:       "readers.estimate",
 	ReadersMeasure:        "readers.measure",
 	MQTTStoredSubscriber:  "mqtt.stored-subscriber",

@@ -24,7 +24,15 @@ var queueActions = []action{
 	{
 		Name: "redrive", Group: "Queues", Title: "Redrive dead letters", Button: "Redrive",
 		Does: "queue redrive", plan: planRedrive, run: runRedrive,
-		About:  "Moves messages from a dead-letter queue back to their source queues.",
-		Fields: []field{queueField},
+		About: "Moves messages from a dead-letter queue back to their source queues, or to another topic.",
+		Fields: []field{
+			queueField,
+			{Name: "messages", Label: "Messages", Kind: "text", Optional: true,
+				Hint: "PARTITION:OFFSET, such as 0:17, with commas between them. Empty: all messages."},
+			{Name: "to", Label: "Destination", Kind: "text", Optional: true,
+				Hint: "A queue or topic that gets the messages. Empty: each goes to its source queue."},
+			{Name: "allow", Label: "Further allowed sources", Kind: "text", Optional: true,
+				Hint: "Topics that messages may return to although their settings do not name this queue."},
+		},
 	},
 }

@@ -144,7 +144,7 @@ func fullDisks(racks []rack) (out []trouble) {
 		for _, b := range r.Brokers {
 			if b.DiskTotal > 0 && b.DiskFree < b.DiskTotal/20 {
 				out = append(out, trouble{
-					What: fmt.Sprintf("The disk of broker %d is almost full: %s are free.", b.ID, bytesOf(b.DiskFree)),
+					What: fmt.Sprintf("The disk of broker %d is almost full: only %s is free.", b.ID, bytesOf(b.DiskFree)),
 					Next: "Shorten the retention of large topics (retention.ms, retention.bytes), delete what is not needed, " +
 						"or add a broker and rebalance. Producers are refused before the disk is full, and reads continue.",
 				})
@@ -185,8 +185,11 @@ func explain(st *api.ClusterStatus) (troubles, notes []trouble) {
 		notes = append(notes, trouble{What: "Warning: " + warning + "."})
 	}
 	if len(st.HeldBy) > 0 {
-		notes = append(notes, trouble{What: "Upgrade in progress: brokers " + joinIDs(st.HeldBy) +
-			" run an older release.", Next: "Upgrade them to enable new features."})
+		what := "Upgrade in progress: brokers " + joinIDs(st.HeldBy) + " run an older release."
+		if len(st.HeldBy) == 1 {
+			what = "Upgrade in progress: broker " + joinIDs(st.HeldBy) + " runs an older release."
+		}
+		notes = append(notes, trouble{What: what, Next: "New features are enabled once all brokers are upgraded."})
 	}
 	var found []*trouble
 	byText := map[string]*trouble{}

@@ -6,7 +6,9 @@
 //	page.go      how pages become HTML, and how often that is done
 //	menu.go      the two levels of the menu
 //	chart.go, format.go   the last hour as a line; numbers as people read them
-//	cluster.go, clients.go, topics.go, records.go, groups.go, queues.go, operate.go   the pages
+//	operate.go   how an action is previewed and performed
+//
+// Each of the other files has the pages or the actions of one subject.
 //
 // docs/operating/console.md describes its use.
 package console
@@ -24,6 +26,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
@@ -98,6 +101,8 @@ type Console struct {
 	oldest   oldest
 	handler  http.Handler
 	budgets  budgets
+	// catalog returns this broker's copy of the catalog, regardless of ACLs.
+	catalog func() catalog.Catalog
 }
 
 //go:embed static
@@ -111,7 +116,7 @@ func New(opts Options) *Console {
 	if opts.Stopping == nil {
 		opts.Stopping = func() bool { return false }
 	}
-	c := &Console{opts: opts}
+	c := &Console{opts: opts, catalog: func() (empty catalog.Catalog) { return empty }}
 	if name, err := os.Hostname(); err == nil {
 		c.opts.Hosts = append(slices.Clone(opts.Hosts), name)
 	}
@@ -180,10 +185,11 @@ func (c *Console) respond(w http.ResponseWriter, r *http.Request, notReady error
 // request is a request of somebody who is known.
 type request struct {
 	*http.Request
-	who    api.Principal
-	broker Broker
-	mode   Mode
-	oldest *oldest
+	who     api.Principal
+	broker  Broker
+	mode    Mode
+	oldest  *oldest
+	catalog func() catalog.Catalog
 }
 
 // admit finds out who asks. It answers those who have to log in first, and returns nil.
@@ -204,9 +210,8 @@ func (c *Console) admit(w http.ResponseWriter, r *http.Request) *request {
 		return nil
 	}
 	server.NoteRequest(server.ConnOf(r), who, "", r.UserAgent)
-	return &request{Request: r, who: who, mode: c.opts.Mode, oldest: &c.oldest, broker: c.opts.Access(api.Caller{
-		Principal: who, ClientID: "console", Host: hostOf(r), Listener: Listener,
-	})}
+	return &request{Request: r, who: who, mode: c.opts.Mode, oldest: &c.oldest, catalog: c.catalog,
+		broker: c.opts.Access(api.Caller{Principal: who, ClientID: "console", Host: hostOf(r), Listener: Listener})}
 }
 
 func hostOf(r *http.Request) string { return server.HostOf(r.RemoteAddr) }

@@ -39,7 +39,7 @@ func parseForm(r *http.Request, memory *server.Account) error {
 
 // look gathers the data of a page. Pages that read records wait their turn.
 func (b budgets) look(ctx context.Context, p page, q *request) (data any, title string, err error) {
-	if b.scans != nil && (p.template == "records" || p.template == "queue") {
+	if b.scans != nil && (p.template == "records" || p.template == "queue" || p.template == "mqtt-retained") {
 		n := b.scans.Clamp(scanBytes / 2)
 		if err := b.scans.Reserve(ctx, n, lookTimeout/2); err != nil {
 			return nil, "", err

@@ -34,9 +34,9 @@ type field struct {
 }
 
 // clean takes away blanks around what was filled in. A group's name stays as it is: it may begin or end with blanks,
-// and without them it names another group.
+// and without them it names another group. The same holds for a field of the kind "exact".
 func (f field) clean(value string) string {
-	if f.Name == groupField.Name {
+	if f.Name == groupField.Name || f.Kind == "exact" {
 		return value
 	}
 	return strings.TrimSpace(value)
@@ -132,6 +132,7 @@ var actions = slices.Concat(
 	topicActions,
 	groupActions,
 	queueActions,
+	mqttActions,
 	connectionActions,
 	clusterActions,
 )

@@ -21,7 +21,7 @@ import (
 // page is one kind of page.
 type page struct {
 	path, title string
-	tab         string // the entry of the menu that it belongs to
+	tab         string // the path of its entry in the menu, unless it has an entry of its own
 	template    string
 	// every is how often an open page is brought up to date; 0: never.
 	every time.Duration
@@ -42,9 +42,15 @@ var pages = []page{
 	{path: "/records", title: "Records", tab: "/records", template: "records", look: recordsPage},
 	{path: "/groups", title: "Groups", tab: "/groups", template: "groups", every: 5 * time.Second, look: groupsPage},
 	{path: "/group", title: "Group", tab: "/groups", template: "group", every: 2 * time.Second, look: groupPage},
-	{path: "/queues", title: "Queues", tab: "/queues", template: "queues", every: 2 * time.Second, look: queuesPage},
+	{path: "/queues", title: "Queues", tab: "/queues", template: "queues", every: 5 * time.Second, look: queuesPage},
 	{path: "/queue", title: "Queue", tab: "/queues", template: "queue", every: 2 * time.Second, look: queuePage},
 	{path: "/routing", title: "AMQP", tab: "/queues", template: "routing", every: 5 * time.Second, look: routingPage},
+	{path: "/mqtt", title: "MQTT sessions", template: "mqtt-sessions", every: 5 * time.Second, look: mqttSessionsPage},
+	{path: "/mqtt/session", title: "MQTT session", tab: "/mqtt", template: "mqtt-session", every: 5 * time.Second,
+		look: mqttSessionPage},
+	{path: "/mqtt/retained", title: "Retained messages", template: "mqtt-retained", look: mqttRetainedPage},
+	{path: "/pulsar", title: "Pulsar subscriptions", template: "pulsar", every: 5 * time.Second, look: pulsarPage},
+	{path: "/kinesis", title: "Kinesis streams", template: "kinesis", every: 5 * time.Second, look: kinesisPage},
 	{path: "/tenants", title: "Tenants", tab: "/", template: "tenants", every: 2 * time.Second, look: tenantsPage},
 	{path: "/operate", title: "Operate", tab: "/operate", template: "operate", look: operatePage},
 	{path: "/do", title: "Operate", tab: "/operate", template: "do", look: doPage},

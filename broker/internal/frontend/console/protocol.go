@@ -32,7 +32,7 @@ func start(front *server.Server, h server.Host) error {
 		ID: h.ID, Access: front.Access, Logins: front.Logins, Mode: Mode(h.Flags.Lookup("console").Value.String()),
 		Hosts: []string{h.AdvertiseHost}, Stopping: h.ShuttingDown, Logger: front.Logger,
 	})
-	c.budgets = budgetsOf(front)
+	c.budgets, c.catalog = budgetsOf(front), h.LocalCatalog
 	routes := server.HTTP{Handler: c, NotReady: c.respond, Ungated: h.Metrics, ReadTimeout: 10 * time.Second}
 	if c.opts.Mode == Off {
 		routes.Ungated = func(http.Handler) http.Handler { return h.Metrics(nil) }

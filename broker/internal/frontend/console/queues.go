@@ -3,10 +3,8 @@ package console
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -22,6 +20,7 @@ type queuesView struct {
 type queueRow struct {
 	Name string
 	queueCounts
+	DeadLetters deadLetters
 }
 
 // queueCounts are those of a queue; all are -1 if its leaders do not answer.
@@ -50,9 +49,14 @@ func queuesPage(q *request) (any, string, error) {
 	var shown []api.QueueDescription
 	shown, v.Pager = choose(q, all, func(d api.QueueDescription) string { return d.Name })
 	v.Rows = make([]queueRow, len(shown))
+	refs := make([]api.QueueRef, len(shown))
 	eachOf(q.Context(), len(shown), func(ctx context.Context, i int) {
-		v.Rows[i] = queueRow{shown[i].Name, countQueue(ctx, q.broker, shown[i].Ref())}
+		refs[i] = shown[i].Ref()
+		v.Rows[i] = queueRow{Name: shown[i].Name, queueCounts: countQueue(ctx, q.broker, refs[i])}
 	})
+	for i, d := range q.deadLettersOf(refs...) {
+		v.Rows[i].DeadLetters = d
+	}
 	return v, "", nil
 }
 
@@ -61,8 +65,8 @@ type queueView struct {
 	Producers producersView
 	Troubles  []trouble
 	Charts    []chart
-	Dead      *queueRow // where its dead letters go
-	Letters   bool      // its messages are dead letters
+	Topic     string // that has its messages
+	Letters   bool   // its messages are dead letters
 	Messages  []messageRow
 	Command   string
 }
@@ -89,14 +93,8 @@ func queuePage(q *request) (any, string, error) {
 	if err != nil {
 		return nil, name, err
 	}
-	v := &queueView{queueRow: queueRow{name, countQueue(q.Context(), q.broker, d.Ref())},
-		Command: command("queue", "stats", name)}
-	if d.Topic != "" {
-		v.Command = command("queue", "subscriptions", d.Topic)
-	}
-	if to := d.DeadLetter; to != "" {
-		v.Dead = &queueRow{to, countQueue(q.Context(), q.broker, api.QueueRef{Queue: to})}
-	}
+	v := &queueView{queueRow: queueRow{name, countQueue(q.Context(), q.broker, d.Ref()), q.deadLettersOf(d.Ref())[0]},
+		Topic: d.Ref().Queue, Command: queueCommand("stats", d.Ref())}
 	v.Producers = producersOf(q, d.Ref().Queue)
 	series, err := q.broker.History(q.Context(),
 		api.HistoryRequest{Type: api.ResourceTopic, Name: d.Ref().Queue, Points: api.HistoryPoints})
@@ -118,7 +116,7 @@ func queuePage(q *request) (any, string, error) {
 			Value: value.content(),
 			State: stateOf(&m), Deliveries: m.Count,
 		})
-		v.Letters = v.Letters || queueadmin.Source(&m) != ""
+		v.Letters = v.Letters || d.Topic == "" && queueadmin.Source(&m) != ""
 	}
 	switch {
 	case v.Letters:
@@ -127,11 +125,11 @@ func queuePage(q *request) (any, string, error) {
 			Next: "Their headers give the reason. After fixing the cause, redrive them: " +
 				command("queue", "redrive", name),
 		})
-	case v.Ready > 0 && v.Locked == 0 && v.Age > idleAfter:
+	case v.DeadLetters.SourceCount == 0 && v.Ready > 0 && v.Locked == 0 && v.Age > idleAfter:
 		v.Troubles = append(v.Troubles, trouble{
 			What: "Messages are ready, but none are in flight.",
-			Next: "Start workers, or check why they are not receiving. To test: " +
-				command("queue", "receive", name, "--count", "1") + " receives one message.",
+			Next: "Start workers, or check why they are not receiving. This shows the messages without receiving them: " +
+				queueCommand("peek", d.Ref()),
 		})
 	}
 	return v, name, nil
@@ -213,53 +211,26 @@ func runQueue(ctx context.Context, b Broker, f form) (string, error) {
 }
 
 func planPurge(ctx context.Context, b Broker, f form) (plan, error) {
-	c, err := b.CountMessages(ctx, api.QueueRef{Queue: f["queue"]})
+	d, err := b.DescribeQueue(ctx, f["queue"])
+	if err != nil {
+		return plan{}, err
+	}
+	c, err := b.CountMessages(ctx, d.Ref())
 	if err != nil {
 		return plan{}, err
 	}
 	all := c.Ready + c.Locked + c.Waiting + c.Later
 	return plan{
-		Text: fmt.Sprintf("Purges %s messages of queue %s, including %s in flight.", countOf(all), f["queue"],
+		Text: fmt.Sprintf("Purges %s of queue %s, including %s in flight.", plural(all, "message"), f["queue"],
 			countOf(c.Locked)),
-		Command: command("queue", "purge", f["queue"]), Nothing: all == 0,
+		Command: queueCommand("purge", d.Ref()), Nothing: all == 0,
 	}, nil
 }
 
 func runPurge(ctx context.Context, b Broker, f form) (string, error) {
-	return link("/queue", "name", f["queue"]), b.PurgeQueue(ctx, api.QueueRef{Queue: strings.TrimSpace(f["queue"])})
-}
-
-// redriveTime bounds one click: what is left then can be sent back by another one.
-const redriveTime = 20 * time.Second
-
-func planRedrive(ctx context.Context, b Broker, f form) (plan, error) {
-	c, err := b.CountMessages(ctx, api.QueueRef{Queue: f["queue"]})
-	if err != nil {
-		return plan{}, err
-	}
-	return plan{
-		Text: fmt.Sprintf("Redrives %s of queue %s to the source queues, as new messages.",
-			plural(int(c.Ready), "message"), f["queue"]),
-		Command: command("queue", "redrive", f["queue"]), Nothing: c.Ready == 0,
-	}, nil
-}
-
-func runRedrive(ctx context.Context, b Broker, f form) (string, error) {
-	queue := f["queue"]
-	redrive, err := queueadmin.NewRedrive(ctx, b, queueadmin.RedriveRequest{From: api.QueueRef{Queue: queue}})
+	d, err := b.DescribeQueue(ctx, f["queue"])
 	if err != nil {
 		return "", err
 	}
-	end := time.Now().Add(redriveTime)
-	err = redrive.Run(ctx, func(int) error {
-		if time.Now().After(end) {
-			return api.Errorf(api.CodeRequestTimedOut, "queue %s: the request timed out, and some messages may remain: "+
-				"try again", queue)
-		}
-		return nil
-	})
-	if source, ok := errors.AsType[*queueadmin.SourceError](err); ok {
-		err = fmt.Errorf("%w: %s", err, command("queue", "redrive", queue, "--allow", source.Topic))
-	}
-	return link("/queue", "name", queue), err
+	return link("/queue", "name", d.Name), b.PurgeQueue(ctx, d.Ref())
 }

@@ -140,6 +140,7 @@ func newServer(front *server.Server, opts Options) *Server {
 	pb.RegisterQueueManagementServer(g, queueAdmin)
 	pb.RegisterAdminServer(g, &adminService{})
 	pb.RegisterClusterServer(g, &clusterService{stopping: front.Stopping})
+	pb.RegisterInspectionServer(g, inspectionService{})
 	pb.RegisterLoadServer(g, loadService{})
 	pb.RegisterMQTTServer(g, mqttService{})
 	pb.RegisterReadersServer(g, readersService{})
@@ -163,7 +164,7 @@ func (s *Server) SetServing(serving bool) {
 	for _, name := range []string{
 		pb.Connections_ServiceDesc.ServiceName,
 		pb.Log_ServiceDesc.ServiceName, pb.Groups_ServiceDesc.ServiceName, pb.Transactions_ServiceDesc.ServiceName,
-		pb.Routing_ServiceDesc.ServiceName, pb.Keys_ServiceDesc.ServiceName,
+		pb.Routing_ServiceDesc.ServiceName, pb.Keys_ServiceDesc.ServiceName, pb.Inspection_ServiceDesc.ServiceName,
 		pb.Load_ServiceDesc.ServiceName, pb.MQTT_ServiceDesc.ServiceName, pb.Readers_ServiceDesc.ServiceName,
 		pb.Storage_ServiceDesc.ServiceName,
 		pb.Backups_ServiceDesc.ServiceName,

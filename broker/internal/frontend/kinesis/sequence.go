@@ -1,7 +1,6 @@
 package kinesis
 
 import (
-	"fmt"
 	"strconv"
 
 	"github.com/flotilla-log/flotilla/broker/internal/streams"
@@ -31,7 +30,7 @@ func sequenceBefore(s *streams.Stream, id shard.ID, offset record.Offset) string
 }
 
 func (q sequence) String() string {
-	return fmt.Sprintf("4%015d%020d%020d", q.createdMs, q.shard, q.position)
+	return streams.SequenceNumber(q.createdMs, q.shard, q.position)
 }
 
 func (q sequence) at() record.Offset    { return record.Offset(q.position / 2) }

@@ -3,7 +3,6 @@ package kinesis
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/streams"
@@ -63,18 +62,9 @@ func (c *call) deleteStream(ctx context.Context, req *deleteRequest) error {
 }
 
 // allStreams returns the topics that were created as streams and that the caller may see, by name.
-func (c *call) allStreams(ctx context.Context) (all []*streams.Stream, err error) {
+func (c *call) allStreams(ctx context.Context) ([]*streams.Stream, error) {
 	c.broker.SyncMetadata(ctx) // without a quorum, the local copy is listed
-	topics, err := c.broker.ListTopics(ctx, false)
-	for _, t := range topics {
-		if s, err := streams.Lookup(ctx, c.broker, t.Name); err == nil && !s.Plain {
-			all = append(all, s)
-		} else if err != nil && kindOf(err).retriable() {
-			return nil, err
-		}
-	}
-	slices.SortFunc(all, func(a, b *streams.Stream) int { return cmp.Compare(a.Name, b.Name) })
-	return all, err
+	return streams.List(ctx, c.broker)
 }
 
 type listStreamsRequest struct {

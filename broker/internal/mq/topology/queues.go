@@ -313,7 +313,7 @@ func (t *Topology) DeleteQueue(ctx context.Context, req mq.DeleteQueue) (ready i
 func deadLettersWaiting(q *mq.Queue, n int64) error {
 	advice := "repair their route"
 	if q.Subscription == "" { // the topic of a subscription has other readers
-		advice += ", or drop them with `flotilla topic delete`"
+		advice += ", or delete the queue's topic, which drops them"
 	}
 	return mq.Refuse(mq.PreconditionFailed, "%s has %d dead letters that no queue has taken: %s",
 		subject{"queue", q.Name}, n, advice)

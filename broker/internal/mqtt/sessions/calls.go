@@ -91,6 +91,7 @@ func (s *Service) handleCalls() {
 	handle(s, methodBase, (*coordinator).onBase)
 	handle(s, methodRetainedPages, (*coordinator).onRetainedPages)
 	handle(s, methodList, (*coordinator).onList)
+	handle(s, methodDescribe, (*coordinator).onDescribe)
 	handle(s, methodDelete, (*coordinator).onDelete)
 	handle(s, methodReaders, (*coordinator).onReaders)
 	handle(s, methodStored, (*coordinator).onStored)

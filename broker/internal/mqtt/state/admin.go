@@ -87,6 +87,24 @@ func (x *Session) describe() mqtt.SessionInfo {
 	return info
 }
 
+// Details describes a client's session, with its subscriptions in no particular order. The result is zero if there is
+// no such session.
+func (s *State) Details(client Key) (d mqtt.SessionDetails) {
+	x := s.clients[client]
+	if x == nil {
+		return d
+	}
+	d.SessionInfo, d.Mirror = x.describe(), x.Mirror
+	for _, sub := range x.Subscriptions {
+		d.Filters = append(d.Filters, sub.Subscription)
+	}
+	if will := x.Will; will != nil {
+		d.Will = mqtt.WillInfo{Topic: will.Topic, QoS: will.QoS, Retain: will.Retain, Delay: x.WillDelay,
+			Bytes: int64(len(will.Payload))}
+	}
+	return d
+}
+
 // Usage counts the sessions, and says how full the budgets of the existing tenants are.
 func (s *State) Usage(exists func(tenancy.Key) bool) *mqtt.StateUsage {
 	u := &mqtt.StateUsage{}

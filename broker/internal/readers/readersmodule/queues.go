@@ -170,8 +170,8 @@ func (s queueSource) AlterReader(ctx context.Context, c module.ReaderChange) err
 	case c.Action == readers.Pause, c.Action == readers.Resume:
 		return s.setPaused(ctx, c.Topic, of.Subscription, c.Action == readers.Pause)
 	case c.Action == readers.Delete && of.Subscription == "":
-		return c.Refuse("it is deleted with its topic and all other readers: use 'flotilla topic delete " +
-			tenancy.Local(c.Topic.Name) + "'")
+		return c.Refuse("it is deleted with its topic and all other readers: 'flotilla topic readers " +
+			tenancy.Local(c.Topic.Name) + "' lists them")
 	case c.Reader.Clients > 0:
 		return readers.RefuseConnected(c.Action, c.Reader)
 	case c.DryRun:

@@ -153,7 +153,7 @@ func backupDeleteCommand(a *cli.App) *cobra.Command {
 	return a.Confirming(&cobra.Command{
 		Use:     "delete BACKUP",
 		Short:   "Delete a backup, and the objects that only it needs",
-		Example: `  flotilla backup delete "$(flotilla backup list -o json | jq -r '.[0].id')" --yes`,
+		Example: `  flotilla backup delete "$(flotilla backup list -o json | jq -r '.[0].id')"`,
 		Args:    cli.ExactArgs("BACKUP"),
 	}, action, func(ctx context.Context, admin *client.Admin, args []string) error {
 		if err := admin.DeleteBackup(ctx, args[0]); err != nil {
@@ -194,7 +194,7 @@ func resumeRetentionCommand(a *cli.App) *cobra.Command {
 		Short: "Resume retention and expiry after a restore or recovery",
 		Long: `Resume retention and expiry for a restored topic, or for the whole cluster. Restored data that is
 older than its retention is then deleted, so check the settings first.`,
-		Example: "  flotilla backup resume-retention orders-restored\n  flotilla backup resume-retention --yes",
+		Example: "  flotilla backup resume-retention orders-restored\n  flotilla backup resume-retention",
 		Args: func(_ *cobra.Command, args []string) error {
 			if topic = cmp.Or(args...); len(args) > 1 || len(args) == 1 && topic == "" {
 				return cli.UsageErrorf("give one topic, or no argument for the whole cluster")

@@ -22,7 +22,7 @@ Stop the other cluster first: this one will delete the objects that the other ha
 
 The command is refused while the store lacks the cluster's tiered objects or backups, as it does if
 --object-store is mistyped.`,
-		Example: "  flotilla cluster take-ownership --yes",
+		Example: "  flotilla cluster take-ownership",
 		Args:    cli.NoArgs,
 	}, action, func(ctx context.Context, admin *client.Admin, _ []string) error {
 		take := admin.TakeOwnership

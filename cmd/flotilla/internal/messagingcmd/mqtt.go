@@ -16,9 +16,10 @@ import (
 func MQTTCommand(a *cli.App) *cobra.Command {
 	return cli.GroupOf(&cobra.Command{
 		Use:     "mqtt",
-		Short:   "List and delete MQTT sessions",
-		Example: "  flotilla mqtt sessions\n  flotilla mqtt delete-sessions --offline-for 30d",
-	}, mqttSessionsCommand(a), mqttDeleteCommand(a))
+		Short:   "List and delete MQTT sessions and retained messages",
+		Example: "  flotilla mqtt sessions\n  flotilla mqtt retained --filter 'sensors/#'",
+	}, mqttSessionsCommand(a), mqttSessionCommand(a), mqttDeleteCommand(a), mqttRetainedCommand(a),
+		mqttDeleteRetainedCommand(a))
 }
 
 func mqttFilterFlags(cmd *cobra.Command, filter *client.MQTTSessionFilter) {
@@ -79,7 +80,7 @@ func mqttDeleteCommand(a *cli.App) *cobra.Command {
 		Long: `Delete the named sessions, or those that --prefix and --offline-for select. A session loses its
 subscriptions and its backlog, its client is disconnected, and its will is published. Confirm at the
 prompt, or pass --yes.`,
-		Example: "  flotilla mqtt delete-sessions sensor-17\n  flotilla mqtt delete-sessions --offline-for 30d --yes",
+		Example: "  flotilla mqtt delete-sessions sensor-17\n  flotilla mqtt delete-sessions --offline-for 30d",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := checkMQTTFilter(cmd, d.filter); err != nil {

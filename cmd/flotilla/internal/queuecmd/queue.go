@@ -212,16 +212,21 @@ func send(ctx context.Context, a *cli.App, queue string, values []string, key st
 // withQueue connects, and makes sure that there is such a topic.
 func withQueue(ctx context.Context, a *cli.App, queue, subscription string, f func(*client.Queue) error) error {
 	return a.WithClient(func(c *client.Client) error {
-		_, err := cli.RequireTopic(ctx, c, queue)
-		if cli.ExitCode(err) == cli.ExitNotFound && subscription == "" {
-			return fmt.Errorf("%w. If it is a subscription, name its topic instead, and pass '--subscription %s' to "+
-				"receive, stats, peek or purge", err, queue)
-		}
+		q, err := findQueue(ctx, c, queue, subscription)
 		if err != nil {
 			return err
 		}
-		return f(c.Subscription(queue, subscription))
+		return f(q)
 	}, a.ExplainWaits())
+}
+
+func findQueue(ctx context.Context, c *client.Client, queue, subscription string) (*client.Queue, error) {
+	_, err := cli.RequireTopic(ctx, c, queue)
+	if cli.ExitCode(err) == cli.ExitNotFound && subscription == "" {
+		return nil, fmt.Errorf("%w. If it is a subscription, name its topic instead, and pass '--subscription %s' to "+
+			"receive, stats, peek or purge", err, queue)
+	}
+	return c.Subscription(queue, subscription), err
 }
 
 type receiveOptions struct {
@@ -439,6 +444,7 @@ func queueListCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
 		Short:   "List queues with message counts",
+		Long:    "List queues with message counts.\n\n" + deadColumnHelp,
 		Example: "  flotilla queue list\n  flotilla queue list -o json | jq '.[] | select(.ready > 1000)'",
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -448,23 +454,27 @@ func queueListCommand(a *cli.App) *cobra.Command {
 					return err
 				}
 				topics = slices.DeleteFunc(topics, func(t client.TopicSummary) bool { return !t.Queue })
-				queues := make([]QueueJSON, len(topics))
+				queues, handles := make([]QueueJSON, len(topics)), make([]*client.Queue, len(topics))
 				g, ctx := errgroup.WithContext(cmd.Context())
 				g.SetLimit(8)
 				for i, t := range topics {
+					handles[i] = c.Queue(t.Topic)
 					g.Go(func() (err error) {
 						queues[i].Queue = t.Topic
-						queues[i].QueueCounts, err = c.Queue(t.Topic).Count(ctx)
+						queues[i].QueueCounts, err = handles[i].Count(ctx)
 						return err
 					})
 				}
 				if err := g.Wait(); err != nil {
 					return err
 				}
+				for i, d := range deadLettersOf(cmd.Context(), a, c, handles...) {
+					queues[i].DeadLetters = d
+				}
 				return a.Emit(queues, func(w io.Writer) {
-					t := cli.NewTable("QUEUE", "READY", "LOCKED", "WAITING", "DEAD", "OLDEST")
+					t := cli.NewTable(append([]string{"QUEUE"}, countHeads...)...)
 					for _, q := range queues {
-						t.Row(q.Queue, q.Ready, q.Locked, q.Waiting, q.Dead, cli.Since(cli.MillisOf(q.Oldest)))
+						t.Row(q.cells(q.Queue)...)
 					}
 					t.Write(w)
 				})
@@ -475,7 +485,7 @@ func queueListCommand(a *cli.App) *cobra.Command {
 
 type QueueJSON struct {
 	Queue string `json:"queue"`
-	client.QueueCounts
+	countsJSON
 }
 
 func queueStatsCommand(a *cli.App) *cobra.Command {
@@ -483,20 +493,26 @@ func queueStatsCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "stats QUEUE",
 		Short:   "Show the message counts of a queue",
+		Long:    "Show the message counts of a queue.\n\n" + deadColumnHelp,
 		Example: "  flotilla queue stats mails\n  flotilla queue stats mails -o json | jq .ready",
 		Args:    cli.ExactArgs("QUEUE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return withQueue(cmd.Context(), a, args[0], subscription, func(q *client.Queue) error {
-				c, err := q.Count(cmd.Context())
+			return a.WithClient(func(c *client.Client) error {
+				q, err := findQueue(cmd.Context(), c, args[0], subscription)
 				if err != nil {
 					return err
 				}
-				return a.Emit(c, func(w io.Writer) {
-					t := cli.NewTable("READY", "LOCKED", "WAITING", "DEAD", "OLDEST")
-					t.Row(c.Ready, c.Locked, c.Waiting, c.Dead, cli.Since(cli.MillisOf(c.Oldest)))
+				n, err := q.Count(cmd.Context())
+				if err != nil {
+					return err
+				}
+				counts := countsJSON{n, deadLettersOf(cmd.Context(), a, c, q)[0]}
+				return a.Emit(counts, func(w io.Writer) {
+					t := cli.NewTable(countHeads...)
+					t.Row(counts.cells()...)
 					t.Write(w)
 				})
-			})
+			}, a.ExplainWaits())
 		},
 	}
 	cmd.Flags().StringVar(&subscription, "subscription", "", "subscription name")
@@ -716,29 +732,32 @@ for an unused subscription.`,
 func listSubscriptions(ctx context.Context, a *cli.App, c *client.Client, queue string) error {
 	type subscription struct {
 		Name string `json:"subscription"`
-		client.QueueCounts
+		countsJSON
 	}
 	names, err := c.Queue(queue).Subscriptions(ctx)
 	if err != nil {
 		return err
 	}
-	list := make([]subscription, len(names))
-	g, ctx := errgroup.WithContext(ctx)
+	list, handles := make([]subscription, len(names)), make([]*client.Queue, len(names))
+	g, counting := errgroup.WithContext(ctx)
 	g.SetLimit(32)
 	for i, name := range names {
-		list[i].Name = name
+		list[i].Name, handles[i] = name, c.Subscription(queue, name)
 		g.Go(func() (err error) {
-			list[i].QueueCounts, err = c.Subscription(queue, name).Count(ctx)
+			list[i].QueueCounts, err = handles[i].Count(counting)
 			return err
 		})
 	}
 	if err := g.Wait(); err != nil {
 		return err
 	}
+	for i, d := range deadLettersOf(ctx, a, c, handles...) {
+		list[i].DeadLetters = d
+	}
 	return a.Emit(list, func(w io.Writer) {
-		t := cli.NewTable("SUBSCRIPTION", "READY", "LOCKED", "WAITING", "DEAD", "OLDEST")
+		t := cli.NewTable(append([]string{"SUBSCRIPTION"}, countHeads...)...)
 		for _, s := range list {
-			t.Row(s.Name, s.Ready, s.Locked, s.Waiting, s.Dead, cli.Since(cli.MillisOf(s.Oldest)))
+			t.Row(s.cells(s.Name)...)
 		}
 		t.Write(w)
 	})

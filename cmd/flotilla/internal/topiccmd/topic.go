@@ -24,6 +24,7 @@ func TopicCommand(a *cli.App) *cobra.Command {
 	}, topicCreateCommand(a), topicListCommand(a), topicDescribeCommand(a), topicAlterCommand(a),
 		topicDeleteCommand(a), deleteRecordsCommand(a),
 		topicReassignCommand(a), topicLoadCommand(a), topicProducersCommand(a),
+		topicShardsCommand(a), topicPulsarCommand(a),
 		topicReadersCommand(a), resetReaderCommand(a), pauseReaderCommand(a), resumeReaderCommand(a),
 		deleteReaderCommand(a))
 }

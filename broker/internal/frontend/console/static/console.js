@@ -4,41 +4,60 @@
 const main = document.getElementById("main");
 const gone = document.getElementById("gone");
 
-// become makes one node like another one of the same kind. What stays the same is not touched, so nothing flickers, and
-// what the reader has opened, selected or typed stays.
+// keyOf tells which elements of two versions of a page stand for the same thing.
+function keyOf(element) {
+  if (element.id) return `${element.nodeName}#${element.id}`;
+  const heading = element.matches("section") ? element.querySelector("h2")?.textContent.replace(/[\d,]/g, "") : "";
+  return `${element.nodeName}.${element.classList[0] ?? ""} ${element.getAttribute("name") ?? ""} ${heading ?? ""}`;
+}
+
+// become makes an element like its next version. It keeps the elements that both versions have, so nothing flickers,
+// and what the reader has opened, selected or typed stays.
 function become(now, next) {
-  if (now.nodeType !== Node.ELEMENT_NODE) {
-    if (now.data !== next.data) now.data = next.data;
-    return;
-  }
-  if (now.isEqualNode(next)) return;
+  if (now.isEqualNode(next) || now.matches("input:not([type=hidden]), select, textarea")) return;
   for (const { name } of [...now.attributes]) {
     if (!next.hasAttribute(name) && name !== "open") now.removeAttribute(name);
   }
   for (const { name, value } of next.attributes) {
-    if (now.getAttribute(name) !== value) now.setAttribute(name, value);
+    if (now.getAttribute(name) !== value && name !== "open") now.setAttribute(name, value);
   }
-  const byID = new Map([...now.children].filter((c) => c.id).map((c) => [c.id, c]));
+  const unmatched = new Map();
+  for (const child of now.children) {
+    const key = keyOf(child);
+    if (!unmatched.has(key)) unmatched.set(key, []);
+    unmatched.get(key).push(child);
+  }
+  const kept = new Map([...next.children].map((child) => [child, unmatched.get(keyOf(child))?.shift()]));
+  // An element that is moved loses the focus, so the surplus goes first and the others can stay where they are.
+  for (const surplus of [...unmatched.values()].flat()) surplus.remove();
   let at = now.firstChild;
+  const drop = () => {
+    const after = at.nextSibling;
+    at.remove();
+    at = after;
+  };
   for (const child of [...next.childNodes]) {
-    const same = byID.get(child.id);
+    const same = kept.get(child);
     if (same) {
-      if (same !== at) now.insertBefore(same, at);
-      else at = at.nextSibling;
+      while (at.nodeType !== Node.ELEMENT_NODE) drop();
+      if (same === at) at = at.nextSibling;
+      else now.insertBefore(same, at);
       become(same, child);
-    } else if (at && at.nodeName === child.nodeName && !at.id && !child.id) {
-      const after = at.nextSibling;
-      become(at, child);
-      at = after;
+    } else if (child.nodeType === Node.TEXT_NODE && at?.nodeType === Node.TEXT_NODE) {
+      if (at.data !== child.data) at.data = child.data;
+      at = at.nextSibling;
     } else {
       now.insertBefore(child, at);
     }
   }
-  while (at) {
-    const after = at.nextSibling;
-    at.remove();
-    at = after;
-  }
+  while (at) drop();
+}
+
+// show updates the page, and gives the focus back to an element that has lost it because its row has moved.
+function show(next) {
+  const focused = document.activeElement;
+  become(main, next);
+  if (focused?.isConnected && focused !== document.activeElement) focused.focus({ preventScroll: true });
 }
 
 // localTimes shows the times of records as the reader's clock does.
@@ -74,7 +93,7 @@ async function refresh() {
     tag = r.headers.get("ETag") || "";
     const page = new DOMParser().parseFromString(await r.text(), "text/html");
     localTimes(page);
-    become(main, page.getElementById("main"));
+    show(page.getElementById("main"));
   } catch {
     gone.textContent = `This broker is unreachable. Showing data from ${since.toLocaleTimeString()}; retrying automatically. You can also open the console on another broker.`;
     gone.hidden = false;

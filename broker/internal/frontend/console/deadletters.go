@@ -1,0 +1,154 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/admin/queueadmin"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+const (
+	// deadLettersWait is how long a page waits for the routes and counts of dead letters. It shows the rest without them.
+	deadLettersWait = 4 * time.Second
+	// redriveTime bounds one redrive. Another one moves the remaining messages.
+	redriveTime = 20 * time.Second
+)
+
+// deadLetters is what a page shows about the dead letters of one queue.
+type deadLetters struct {
+	queueadmin.DeadLetters
+	Unavailable bool
+}
+
+// Total counts the queue's dead letters in all of its targets.
+func (d deadLetters) Total() string {
+	var n int64
+	exact := !d.Unavailable && !d.Incomplete
+	for _, t := range d.Targets {
+		n += max(t.Messages, 0)
+		exact = exact && t.Messages >= 0 && !t.AtLeast
+	}
+	switch {
+	case exact && len(d.Targets) == 0:
+		return "–"
+	case exact:
+		return countOf(n)
+	case n == 0:
+		return "unknown"
+	}
+	return "at least " + countOf(n)
+}
+
+// UnlistedSources counts the sources beyond Sources.
+func (d deadLetters) UnlistedSources() int { return d.SourceCount - len(d.Sources) }
+
+// deadLettersOf returns an entry for each queue.
+func (q *request) deadLettersOf(refs ...api.QueueRef) []deadLetters {
+	out := slices.Repeat([]deadLetters{{Unavailable: true}}, len(refs))
+	b, ok := q.broker.(api.Broker)
+	if !ok || len(refs) == 0 {
+		return out
+	}
+	ctx, cancel := context.WithTimeout(q.Context(), deadLettersWait)
+	defer cancel()
+	list, _ := queueadmin.DescribeDeadLetters(ctx, b, refs) // after an error the entries stay unavailable
+	for i, d := range list {
+		out[i] = deadLetters{DeadLetters: d}
+	}
+	return out
+}
+
+// queueCommand returns a queue command for a queue, which may be a subscription.
+func queueCommand(verb string, ref api.QueueRef) string {
+	if ref.Subscription == "" {
+		return command("queue", verb, ref.Queue)
+	}
+	return command("queue", verb, ref.Queue, "--subscription", ref.Subscription)
+}
+
+// redrive returns the request that a form describes, and the words of the command that does the same.
+func (f form) redrive() (req queueadmin.RedriveRequest, words []string, _ error) {
+	req = queueadmin.RedriveRequest{From: api.QueueRef{Queue: f["queue"]}, To: f["to"]}
+	words = []string{"queue", "redrive", f["queue"]}
+	if req.To != "" {
+		words = append(words, "--to", req.To)
+	}
+	items := func(name string) []string { return strings.Fields(strings.ReplaceAll(f[name], ",", " ")) }
+	for _, text := range items("messages") {
+		before, after, _ := strings.Cut(text, ":")
+		partition, badPartition := strconv.ParseUint(before, 10, 31)
+		offset, badOffset := strconv.ParseUint(after, 10, 63)
+		if badPartition != nil || badOffset != nil {
+			return req, nil, api.Errorf(api.CodeInvalidRequest, "%.100q is not PARTITION:OFFSET, such as 0:17", text)
+		}
+		at := queueadmin.Position{Partition: int32(partition), Offset: record.Offset(offset)}
+		if len(req.Chosen) <= queueadmin.ChosenMax && !slices.Contains(req.Chosen, at) { // NewRedrive refuses too many
+			req.Chosen = append(req.Chosen, at)
+			words = append(words, "--message", text)
+		}
+	}
+	req.Allowed = items("allow")
+	for _, topic := range req.Allowed {
+		words = append(words, "--allow", topic)
+	}
+	return req, words, nil
+}
+
+func planRedrive(ctx context.Context, b Broker, f form) (plan, error) {
+	req, words, err := f.redrive()
+	if err != nil {
+		return plan{}, err
+	}
+	c, err := b.CountMessages(ctx, req.From)
+	if err != nil {
+		return plan{}, err
+	}
+	n, to := c.Ready, "the source queues"
+	if len(req.Chosen) > 0 {
+		if _, err := queueadmin.NewRedrive(ctx, b, req); err != nil { // it checks that the queue has the messages
+			return plan{}, err
+		}
+		n = int64(len(req.Chosen))
+	}
+	if req.To != "" {
+		if _, err := b.DescribeTopic(ctx, req.To); err != nil {
+			return plan{}, err
+		}
+		to = req.To
+	}
+	return plan{
+		Text: fmt.Sprintf("Redrives %s of queue %s to %s. Each is sent as a new message.", plural(n, "message"),
+			f["queue"], to),
+		Command: command(words...), Nothing: n == 0,
+	}, nil
+}
+
+func runRedrive(ctx context.Context, b Broker, f form) (string, error) {
+	req, words, err := f.redrive()
+	if err != nil {
+		return "", err
+	}
+	redrive, err := queueadmin.NewRedrive(ctx, b, req)
+	if err != nil {
+		return "", err
+	}
+	end := time.Now().Add(redriveTime)
+	err = redrive.Run(ctx, func(int) error {
+		if time.Now().After(end) {
+			return api.Errorf(api.CodeRequestTimedOut, "queue %s: the request timed out, and some messages may remain: "+
+				"try again", req.From.Queue)
+		}
+		return nil
+	})
+	if source, ok := errors.AsType[*queueadmin.SourceError](err); ok {
+		err = fmt.Errorf("%w: %s", err, command(append(words, "--allow", source.Topic)...))
+	}
+	return link("/queue", "name", req.From.Queue), err
+}

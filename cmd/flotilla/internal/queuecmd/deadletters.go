@@ -1,0 +1,91 @@
+package queuecmd
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+)
+
+// deadColumnHelp explains the columns of countHeads that concern dead letters.
+const deadColumnHelp = `DEAD counts the dead letters that come from the queue and are still in its dead-letter targets, or on
+their way there. It leaves out those of other queues that share a target. A + marks a lower bound,
+and a ? a target that cannot be read. DEAD LETTERS names the targets of a queue, and the sources of
+a dead-letter queue.`
+
+// namesShown is how many targets or sources a table cell names.
+const namesShown = 3
+
+// countsJSON has the figures of a queue or subscription. DeadLetters is nil if the broker could not describe them.
+type countsJSON struct {
+	client.QueueCounts
+	DeadLetters *client.DeadLetters `json:"deadLetters,omitempty"`
+}
+
+var countHeads = []string{"READY", "LOCKED", "WAITING", "DEAD", "OLDEST", "DEAD LETTERS"}
+
+// cells returns a table row: some leading cells, and then those of countHeads.
+func (c countsJSON) cells(leading ...any) []any {
+	return append(leading, c.Ready, c.Locked, c.Waiting, c.deadCount(), cli.Since(cli.MillisOf(c.Oldest)), c.deadRoutes())
+}
+
+func (c countsJSON) deadCount() string {
+	n, partial, unknown := c.Dead, false, c.DeadLetters == nil || c.DeadLetters.Incomplete
+	if c.DeadLetters != nil {
+		for _, t := range c.DeadLetters.Targets {
+			n += max(t.Messages, 0)
+			partial = partial || t.AtLeast
+			unknown = unknown || t.Messages < 0
+		}
+	}
+	switch {
+	case unknown && n == 0:
+		return "?"
+	case unknown || partial:
+		return fmt.Sprintf("%d+", n)
+	}
+	return strconv.FormatInt(n, 10)
+}
+
+func (c countsJSON) deadRoutes() string {
+	d := c.DeadLetters
+	if d == nil {
+		return "?"
+	}
+	var targets, parts []string
+	for _, t := range d.Targets {
+		targets = append(targets, t.Topic)
+	}
+	if d.SourceCount > 0 {
+		parts = append(parts, "from "+firstNames(d.Sources, d.SourceCount))
+	}
+	if len(targets) > 0 {
+		parts = append(parts, "to "+firstNames(targets, len(targets)))
+	}
+	return cli.Dash(strings.Join(parts, "; "))
+}
+
+func firstNames(names []string, total int) string {
+	names = names[:min(len(names), namesShown)]
+	if total > len(names) {
+		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), total-len(names))
+	}
+	return strings.Join(names, ", ")
+}
+
+// deadLettersOf returns an entry for each queue. If the broker cannot describe dead letters, for example because it is
+// older, the entries are nil and the command shows the other figures with a warning.
+func deadLettersOf(ctx context.Context, a *cli.App, c *client.Client, queues ...*client.Queue) []*client.DeadLetters {
+	out := make([]*client.DeadLetters, len(queues))
+	list, err := c.Admin().DescribeDeadLetters(ctx, queues...)
+	if err != nil {
+		cli.Printf(a.Stderr, "warning: dead letters are not counted: %v\n", err)
+	}
+	for i := range min(len(list), len(out)) {
+		out[i] = &list[i]
+	}
+	return out
+}
