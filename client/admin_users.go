@@ -3,8 +3,6 @@ package client
 import (
 	"context"
 	"crypto/hmac"
-	"crypto/pbkdf2"
-	"crypto/rand"
 	"crypto/sha256"
 	"crypto/sha512"
 	"encoding/base64"
@@ -12,6 +10,7 @@ import (
 	"hash"
 
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
+	"github.com/flotilla-log/flotilla/proto/scram"
 )
 
 // User is somebody who may log in with a password.
@@ -22,13 +21,6 @@ type User struct {
 	Mechanisms []string
 }
 
-// The mechanisms that SetPassword makes credentials for, and how often it hashes the password.
-const (
-	scramSHA256     = "SCRAM-SHA-256"
-	scramSHA512     = "SCRAM-SHA-512"
-	scramIterations = 8192
-)
-
 // ListUsers lists the users by name. One without mechanisms has RabbitMQ tags or permissions, but no password.
 func (a *Admin) ListUsers(ctx context.Context) ([]User, error) {
 	r, err := admin(ctx, a, "ListUsers", &pb.ListUsersRequest{},
@@ -38,7 +30,7 @@ func (a *Admin) ListUsers(ctx context.Context) ([]User, error) {
 	var out []User
 	for _, u := range r.GetUsers() {
 		user := User{Name: u.Name}
-		for _, m := range []string{scramSHA256, scramSHA512} {
+		for _, m := range []string{scram.SHA256, scram.SHA512} {
 			if u.Iterations[m] > 0 {
 				user.Mechanisms = append(user.Mechanisms, m)
 			}
@@ -71,25 +63,16 @@ func (a *Admin) SetPasswordAndKey(ctx context.Context, name, password string) (s
 
 // deriveCredentials returns nothing for an empty password.
 func deriveCredentials(password string) (set []*pb.Credential, secretKey string, err error) {
-	if password == "" {
-		return nil, "", nil
-	}
-	for _, m := range []string{scramSHA256, scramSHA512} {
-		c := &pb.Credential{Mechanism: m, Iterations: scramIterations, Salt: make([]byte, 16)}
-		_, _ = rand.Read(c.Salt) // it never fails
-		if m == scramSHA256 {
-			c.SaltedPassword, err = pbkdf2.Key(sha256.New, password, c.Salt, scramIterations, sha256.Size)
-		} else {
-			c.SaltedPassword, err = pbkdf2.Key(sha512.New, password, c.Salt, scramIterations, sha512.Size)
+	derived, err := scram.Derive(password)
+	for _, c := range derived {
+		if c.Mechanism == scram.SHA512 {
 			serverKey := mac(sha512.New, c.SaltedPassword, "Server Key") // RFC 5802
 			secretKey = base64.RawURLEncoding.EncodeToString(mac(sha256.New, serverKey, "flotilla secret access key"))
 		}
-		if err != nil {
-			return nil, "", err
-		}
-		set = append(set, c)
+		set = append(set, &pb.Credential{Mechanism: c.Mechanism, Iterations: int32(c.Iterations), Salt: c.Salt,
+			SaltedPassword: c.SaltedPassword})
 	}
-	return set, secretKey, nil
+	return set, secretKey, err
 }
 
 func mac(newHash func() hash.Hash, key []byte, text string) []byte {

@@ -1,0 +1,46 @@
+// Package scram derives the credentials that a broker gets in place of a password (RFC 5802).
+package scram
+
+import (
+	"crypto/pbkdf2"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/sha512"
+	"hash"
+)
+
+// The mechanisms, by their names in SASL.
+const (
+	SHA256 = "SCRAM-SHA-256"
+	SHA512 = "SCRAM-SHA-512"
+)
+
+const iterations, saltBytes = 8192, 16
+
+// Credential has Hi(password, Salt, Iterations) as its SaltedPassword.
+type Credential struct {
+	Mechanism            string
+	Iterations           int
+	Salt, SaltedPassword []byte
+}
+
+// Derive returns a credential with a new salt for each mechanism. It returns none for an empty password.
+func Derive(password string) ([]Credential, error) {
+	if password == "" {
+		return nil, nil
+	}
+	var out []Credential
+	for _, m := range []struct {
+		name string
+		hash func() hash.Hash
+	}{{SHA256, sha256.New}, {SHA512, sha512.New}} {
+		salt := make([]byte, saltBytes)
+		_, _ = rand.Read(salt) // it never fails
+		salted, err := pbkdf2.Key(m.hash, password, salt, iterations, m.hash().Size())
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, Credential{m.name, iterations, salt, salted})
+	}
+	return out, nil
+}
