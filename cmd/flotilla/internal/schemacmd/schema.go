@@ -19,7 +19,7 @@ func SchemaCommand(a *cli.App) *cobra.Command {
 		Short:   "Manage Avro, Protobuf and JSON schemas",
 		Example: "  flotilla schema register orders-value order.avsc\n  flotilla schema list",
 	}, schemaRegisterCommand(a), schemaListCommand(a), schemaGetCommand(a), schemaCheckCommand(a),
-		schemaDeleteCommand(a), schemaConfigCommand(a), schemaImportCommand(a))
+		schemaDiffCommand(a), schemaDeleteCommand(a), schemaConfigCommand(a), schemaImportCommand(a))
 }
 
 // schemaView is a version in JSON output.
