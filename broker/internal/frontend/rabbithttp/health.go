@@ -99,7 +99,7 @@ func aliveness(q *request) (any, error) {
 	queue, err := mqadmin.Retry(q.ctx, q.Admin, mq.OpDeclareQueue, mq.Topology.DeclareQueue, mq.DeclareQueue{
 		QueueDefinition: mq.QueueDefinition{Name: mq.Name{VHost: q.vhost}, Exclusive: true}, Owner: conn.Owner()})
 	if err == nil {
-		_, err = q.publish(&mq.Message{RoutingKey: queue.Name.Name})
+		_, err = q.Admin.Publish(q.ctx, q.vhost, &mq.Message{RoutingKey: queue.Name.Name})
 	}
 	if err != nil {
 		return nil, err

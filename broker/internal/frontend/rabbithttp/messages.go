@@ -6,7 +6,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/mqadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
@@ -15,28 +14,6 @@ import (
 
 // One request gets messages until it has either limit.
 const getCountMax, getBytesMax = 1000, 4 << 20
-
-// outcome is the mq.Publisher of one message.
-type outcome chan error
-
-func (o outcome) Stored(_ uint64, err error) { o <- err }
-func (outcome) Blocked(string)               {}
-
-// publish returns when all queues have stored a message.
-func (q *request) publish(m *mq.Message) (routed bool, err error) {
-	stored := make(outcome, 1)
-	queues, err := mqadmin.Retry(q.ctx, q.Admin, mq.OpPublish, mq.Publishing.Publish,
-		mq.Publish{VHost: q.vhost, Message: m, Mandatory: true, Confirm: true, Publisher: stored, Sequence: 1})
-	if err != nil || queues == 0 {
-		return false, err
-	}
-	select {
-	case err := <-stored:
-		return true, err
-	case <-q.ctx.Done():
-		return true, api.Errorf(api.CodeRequestTimedOut, "the message was not confirmed in time, and may still be stored")
-	}
-}
 
 func publishMessage(q *request) (any, error) {
 	var body struct {
@@ -69,7 +46,7 @@ func publishMessage(q *request) (any, error) {
 		q.server.front.ReportForgedUser(q.in.Caller, m.UserID)
 		return nil, badRequest("user_id is %q, but the user is %q", m.UserID, q.user())
 	}
-	routed, err := q.publish(m)
+	routed, err := q.Admin.Publish(q.ctx, q.vhost, m)
 	return object{"routed": routed}, err
 }
 
