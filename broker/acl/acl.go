@@ -5,6 +5,7 @@
 //	tenantrules.go   the decision across tenants
 //	topicfilters.go  the decision on resources that are named by topic filters
 //	accounts.go      the decisions that involve RabbitMQ's permissions
+//	matching.go      the entries behind a decision
 //	host.go          how hosts are compared
 //	guard.go         the interceptor that asks for the decision, for all front ends alike
 //	decider.go       the decisions that an operation's entry can ask for

@@ -53,6 +53,8 @@ var administration = map[string]string{
 
 	"Connections/CloseClientConnection": "CloseClientConnection",
 
+	"Storage/VerifyBackup": "VerifyBackup",
+
 	"Tenants/CreateTenant": "CreateTenant", "Tenants/AlterTenant": "AlterTenant", "Tenants/DeleteTenant": "DeleteTenant",
 
 	"CreateTopics": "CreateTopic", "DeleteTopics": "DeleteTopic", "DeleteRecords": "DeleteRecords",
@@ -69,6 +71,7 @@ var administration = map[string]string{
 const changesNothing = `
 Tenants/ListTenants
 Connections/ListClientConnections Connections/ListTopicProducers
+Access/ExplainAccess
 Schemas/CheckSchema Schemas/GetSchema Schemas/GetSchemaVersion Schemas/ListSchemas Schemas/GetSchemaConfig
 Admin/ListTopics Admin/DescribeTopic Admin/ListReassignments Admin/ListGroups Admin/DescribeGroup Cluster/GetMetadata
 Load/DescribeLoad Load/ListHotTopics MQTT/ListMQTTSessions Readers/ListReaders
@@ -77,7 +80,7 @@ Groups/FindCoordinator Groups/Join Groups/Heartbeat Groups/Leave Groups/CommitOf
 Log/ProduceStream Log/Fetch Log/Read Log/ListOffsets Log/InitProducer Security/ListUsers Security/ListAcls
 Security/ListQuotas Transactions/FindCoordinator Transactions/Init Transactions/CommitOffsets Transactions/End
 Transactions/List Transactions/Describe Produce Fetch ListOffsets Metadata OffsetCommit OffsetFetch FindCoordinator
-JoinGroup Heartbeat Storage/ListBackups Storage/VerifyBackup Storage/DescribeStorage Storage/DescribeTopicStorage
+JoinGroup Heartbeat Storage/ListBackups Storage/DescribeStorage Storage/DescribeTopicStorage
 Backups/ListBackupProgress
 MQTT/DescribeMQTTSession MQTT/ListMQTTRetained Inspection/DescribeDeadLetters Inspection/DescribeShards
 Inspection/ListPulsarSubscriptions

@@ -95,9 +95,29 @@ func (p Permissions) topics(op api.Operation, names []string) (err error) {
 	return err
 }
 
+// Need is an operation on a resource.
+type Need struct {
+	Operation api.Operation
+	Type      api.ResourceType
+	Name      string
+}
+
+// Lacking is the cause of a refusal within the caller's tenant. Its name has no tenant's prefix.
+type Lacking struct{ Need }
+
+func (l *Lacking) Error() string { return "a permission is missing" }
+
 // Refuse records a refusal, and returns its error.
 func (p Permissions) Refuse(op api.Operation, t api.ResourceType, name string) *api.Error {
 	p.Refused(*p.Who, op, t, name)
+	err := p.refusal(op, t, name)
+	if t == cluster || tenancy.Of(name) == p.Tenant() {
+		err.Cause = &Lacking{Need{op, t, tenancy.Local(name)}}
+	}
+	return err
+}
+
+func (p Permissions) refusal(op api.Operation, t api.ResourceType, name string) *api.Error {
 	code, action := Wording(op, t)
 	if t == cluster {
 		return api.Errorf(code, "%s may not %s", p.Who.Principal, action)
@@ -213,7 +233,11 @@ func (g Guard) CheckConfined(name string) error {
 }
 
 // RefuseOutside refuses a call that reaches outside the caller's tenant.
-func (g Guard) RefuseOutside() error { return g.Refuse(g.Op.Permission, cluster, api.ClusterName) }
+func (g Guard) RefuseOutside() error {
+	err := g.Refuse(g.Op.Permission, cluster, api.ClusterName)
+	err.Cause = nil // no ACL would allow it
+	return err
+}
 
 // NoRule is the error of an entry that does not say how to authorize a call.
 func (g Guard) NoRule() error {

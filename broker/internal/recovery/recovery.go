@@ -21,6 +21,16 @@ type Operations interface {
 	Recover(context.Context, Request) (Report, error)
 }
 
+// History has the record of the latest recovery.
+type History interface {
+	// LastRecovery returns a report without an ID if there has been no recovery.
+	LastRecovery(context.Context, struct{}) (Report, error)
+}
+
+// OpLastRecovery is for operators, because a report names the topics of all tenants.
+var OpLastRecovery = ops.Declare(History.LastRecovery, &ops.Op{Name: "LastRecovery",
+	Resource: api.ResourceCluster, Permission: api.OpAlter, Tenant: ops.NoTenants})
+
 // OpRecover needs a super user's certificate, because the stored users and ACLs may be out of date.
 var OpRecover = ops.Declare(Operations.Recover, &ops.Op{Name: "Recover",
 	Resource: api.ResourceCluster, Permission: api.OpAlter, Tenant: ops.NoTenants, Authorize: authorize,

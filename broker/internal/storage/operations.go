@@ -18,12 +18,11 @@ var (
 	OpListBackups = ops.Declare(Admin.ListBackups, &ops.Op{Name: "ListBackups",
 		Resource: api.ResourceCluster, Permission: api.OpDescribe, Tenant: ops.NoTenants})
 	OpVerifyBackup = ops.Declare(Admin.VerifyBackup, &ops.Op{Name: "VerifyBackup",
-		Resource: api.ResourceCluster, Permission: api.OpAlter, Tenant: ops.NoTenants})
+		Resource: api.ResourceCluster, Permission: api.OpAlter, Tenant: ops.NoTenants,
+		Audited: true, Audit: auditBackup})
 	OpDeleteBackup = ops.Declare(Admin.DeleteBackup, &ops.Op{Name: "DeleteBackup",
 		Resource: api.ResourceCluster, Permission: api.OpAlter, Tenant: ops.NoTenants,
-		Audited: true, Audit: func(c *ops.Call) ops.Event {
-			return ops.Event{On: ops.On("backup", string(*c.Arg.(*BackupID)))}
-		}})
+		Audited: true, Audit: auditBackup})
 	OpRestoreTopic = ops.Declare(Repairer.RestoreTopicFrom, &ops.Op{Name: "RestoreTopic",
 		Resource: api.ResourceCluster, Permission: api.OpAlter, Tenant: ops.NoTenants,
 		Audited: true, Audit: func(c *ops.Call) ops.Event {
@@ -43,6 +42,10 @@ var (
 			return e
 		}})
 )
+
+func auditBackup(c *ops.Call) ops.Event {
+	return ops.Event{On: ops.On("backup", string(*c.Arg.(*BackupID)))}
+}
 
 // The object store.
 var (

@@ -148,6 +148,7 @@ func newServer(front *server.Server, opts Options) *Server {
 	pb.RegisterTenantsServer(g, tenantsService{})
 	pb.RegisterSchemasServer(g, schemasService{})
 	pb.RegisterSecurityServer(g, &securityService{})
+	pb.RegisterAccessServer(g, accessService{})
 	healthpb.RegisterHealthServer(g, healthService{s.health, s})
 	reflection.Register(g)
 	s.SetServing(false)

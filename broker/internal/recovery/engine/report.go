@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 
@@ -10,6 +11,15 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
+
+// LastRecovery implements recovery.History.
+func (e *Engine) LastRecovery(context.Context, struct{}) (recovery.Report, error) {
+	s := e.node.Latest()
+	if s.Recovery == nil {
+		return recovery.Report{}, nil
+	}
+	return reportOf(s, s.Recovery), nil
+}
 
 // reportOf puts a record, or a plan in the form of one, into words.
 func reportOf(s *metadata.State, r *metadata.Recovery) recovery.Report {

@@ -98,7 +98,7 @@ takes precedence over allow.`,
 		Example: `  flotilla acl add --principal User:alice --operation write --topic orders
   flotilla acl add --principal User:billing --operation read --topic orders --group billing
   flotilla acl list --topic orders`,
-	}, aclListCommand(a), aclAddCommand(a), aclRemoveCommand(a))
+	}, aclListCommand(a), aclAddCommand(a), aclRemoveCommand(a), aclExplainCommand(a))
 }
 
 func aclListCommand(a *cli.App) *cobra.Command {

@@ -1,0 +1,106 @@
+package securitycmd
+
+import (
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+)
+
+type explanationJSON struct {
+	Principal string            `json:"principal"`
+	Host      string            `json:"host"`
+	Allowed   bool              `json:"allowed"`
+	Checks    []accessCheckJSON `json:"checks"`
+}
+
+type accessCheckJSON struct {
+	Operation  string    `json:"operation"`
+	Resource   string    `json:"resource"`
+	Name       string    `json:"name"`
+	Allowed    bool      `json:"allowed"`
+	Reason     string    `json:"reason"`
+	Text       string    `json:"text"`
+	ACLs       []aclJSON `json:"acls"`
+	Suggestion *aclJSON  `json:"suggestion,omitempty"`
+}
+
+func aclExplainCommand(a *cli.App) *cobra.Command {
+	var q client.AccessQuestion
+	cmd := &cobra.Command{
+		Use:   "explain OPERATION",
+		Short: "Explain why an operation is allowed or denied",
+		Long: `Show the authorizer's decision, its reason, and the ACL that would allow a denied operation. A
+question about another user needs the describe permission on the cluster. The exit code is 0 for
+both answers.
+
+OPERATION is an operation of ACLs, such as read, or a task: amqp-consume, amqp-publish, mqtt-publish,
+mqtt-subscribe or rabbitmq-admin. A task takes no --resource.`,
+		Example: `  flotilla acl explain write --principal User:alice --name orders
+  flotilla acl explain read --resource group --name billing
+  flotilla acl explain amqp-publish --principal User:alice --name events --routing-key order.paid`,
+		Args: cli.ExactArgs("OPERATION"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			q.Operation = args[0]
+			return a.WithAdmin(func(admin *client.Admin) error {
+				e, err := admin.ExplainAccess(cmd.Context(), q)
+				if err != nil {
+					return err
+				}
+				view := explanationToJSON(e)
+				return a.Emit(view, view.write)
+			})
+		},
+	}
+	fs := cmd.Flags()
+	fs.SortFlags = false
+	fs.StringVar(&q.User, "principal", "", "principal, such as User:alice; empty: the caller")
+	fs.StringVar(&q.Host, "host", "", "client IP address; empty: the caller's")
+	fs.StringVar(&q.Resource, "resource", "topic", "topic, group, cluster, transactional-id, subject or mqtt-topic")
+	fs.StringVar(&q.Name, "name", "", "name of the resource, queue, exchange or MQTT topic")
+	fs.StringVar(&q.VHost, "vhost", "", "virtual host of an AMQP task; empty: the default one")
+	fs.StringVar(&q.RoutingKey, "routing-key", "", "routing key for amqp-publish")
+	cli.CLIOnly(cmd, "principal", "host", "resource", "name", "vhost", "routing-key")
+	return cmd
+}
+
+func explanationToJSON(e client.AccessExplanation) explanationJSON {
+	view := explanationJSON{Principal: e.Principal, Host: e.Host, Allowed: e.Allowed}
+	for _, c := range e.Checks {
+		check := accessCheckJSON{Operation: c.Operation, Resource: c.Resource, Name: c.Name, Allowed: c.Allowed,
+			Reason: c.Reason, Text: c.Text, ACLs: []aclJSON{}, Suggestion: (*aclJSON)(c.Suggestion)}
+		for _, entry := range c.ACLs {
+			check.ACLs = append(check.ACLs, aclJSON(entry))
+		}
+		view.Checks = append(view.Checks, check)
+	}
+	return view
+}
+
+func (e explanationJSON) write(w io.Writer) {
+	decisions := map[bool]string{true: "allowed", false: "denied"}
+	cli.Printf(w, "%s for %s from %s\n", decisions[e.Allowed], e.Principal, cli.Dash(e.Host))
+	for _, c := range e.Checks {
+		cli.Printf(w, "\n%s %s %s: %s\n  %s\n", c.Operation, c.Resource, c.Name, decisions[c.Allowed], c.Text)
+		for _, entry := range c.ACLs {
+			cli.Printf(w, "  matches: %s\n", entry.sentence())
+		}
+		if c.Suggestion != nil {
+			cli.Printf(w, "  missing: %s\n", c.Suggestion.sentence())
+		}
+	}
+}
+
+// sentence writes an entry as the audit log does.
+func (e aclJSON) sentence() string {
+	permission, name := "allow", e.Name
+	if e.Deny {
+		permission = "deny"
+	}
+	if e.Prefixed {
+		name += "..."
+	}
+	return permission + " " + e.Principal + " " + e.Operation + " " + e.Resource + " " + name + " from " + e.Host
+}
