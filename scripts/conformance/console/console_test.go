@@ -172,6 +172,8 @@ func (p *tab) records(c *cluster) {
 	p.fill("Value", `{"by":"hand"}`)
 	p.fill("Headers", "trace: 7")
 	p.do("choosing a partition", chromedp.SendKeys(chromedp.CSS(`#produce [name=partition]`), "4"))
+	p.click("Preview")
+	p.sees("Appends this record to partition 4")
 	p.click("Produce")
 	p.sees(`{"by":"hand"}`, "4 : 0")
 	c.kafka.AddConsumePartitions(map[string]map[int32]kgo.Offset{"orders": {4: kgo.NewOffset().AtStart()}})

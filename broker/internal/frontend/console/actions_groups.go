@@ -3,7 +3,9 @@ package console
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -112,8 +114,13 @@ func planDeleteGroup(ctx context.Context, b Broker, f form) (plan, error) {
 		return plan{}, api.Errorf(api.CodeGroupNotEmpty, "group %q has %s: stop them first", f["group"],
 			plural(len(d.Members), "member"))
 	}
+	state := []string{d.Group}
+	for _, o := range d.Offsets {
+		state = append(state, fmt.Sprint(o.Topic, "/", o.Partition, "@", o.Offset))
+	}
+	slices.Sort(state)
 	return plan{Text: fmt.Sprintf("Deletes group %s and its offsets in %s.", d.Group, plural(len(d.Offsets), "partition")),
-		Command: command("group", "delete", d.Group)}, nil
+		Command: command("group", "delete", d.Group), State: strings.Join(state, " ")}, nil
 }
 
 func runDeleteGroup(ctx context.Context, b Broker, f form) (string, error) {

@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"encoding/hex"
 	"fmt"
 	"slices"
 	"strconv"
@@ -160,7 +161,7 @@ func planDelete(ctx context.Context, b Broker, f form) (plan, error) {
 	}
 	records, size, _ := addUp(d.Partitions)
 	p := plan{Text: fmt.Sprintf("Deletes topic %s permanently: %s records, %s.", d.Name, countOf(records), bytesOf(size)),
-		Command: command("topic", "delete", d.Name)}
+		Command: command("topic", "delete", d.Name), Pins: form{"id": hex.EncodeToString(d.ID[:])}}
 	series, err := b.History(ctx, api.HistoryRequest{Type: api.ResourceGroup, Points: 1})
 	for _, s := range series {
 		if s.Topic == d.Name && s.Measure == api.Lag {
@@ -172,5 +173,13 @@ func planDelete(ctx context.Context, b Broker, f form) (plan, error) {
 }
 
 func runDelete(ctx context.Context, b Broker, f form) (string, error) {
-	return "/topics", b.DeleteTopic(ctx, api.DeleteTopicRequest{Name: f["topic"]})
+	req := api.DeleteTopicRequest{Name: f["topic"]}
+	if pinned := f[pinPrefix+"id"]; pinned != "" { // a new topic with the same name is spared
+		id, err := hex.DecodeString(pinned)
+		if err != nil || len(id) != len(req.ID) {
+			return "", api.Errorf(api.CodeInvalidRequest, "%.64q is not a topic ID", pinned)
+		}
+		req.ID = [16]byte(id)
+	}
+	return "/topics", b.DeleteTopic(ctx, req)
 }

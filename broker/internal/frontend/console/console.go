@@ -93,7 +93,7 @@ type Options struct {
 	Logger hclog.Logger
 }
 
-// Console serves the pages. It has no goroutines of its own.
+// Console serves the pages. Its only goroutines are those of jobs.
 type Console struct {
 	opts     Options
 	sessions sessions
@@ -103,6 +103,7 @@ type Console struct {
 	budgets  budgets
 	// catalog returns this broker's copy of the catalog, regardless of ACLs.
 	catalog func() catalog.Catalog
+	jobs    jobs
 }
 
 //go:embed static
@@ -132,6 +133,7 @@ func New(opts Options) *Console {
 	for _, p := range pages {
 		mux.Handle("GET "+p.path, c.page(p))
 	}
+	mux.HandleFunc("POST /preview", c.withForm(c.preview))
 	if opts.Mode == Full {
 		mux.HandleFunc("POST /produce", c.changing(produce))
 		mux.HandleFunc("POST /do", c.changing(perform))
@@ -190,6 +192,7 @@ type request struct {
 	mode    Mode
 	oldest  *oldest
 	catalog func() catalog.Catalog
+	jobs    *jobs
 }
 
 // admit finds out who asks. It answers those who have to log in first, and returns nil.
@@ -210,7 +213,7 @@ func (c *Console) admit(w http.ResponseWriter, r *http.Request) *request {
 		return nil
 	}
 	server.NoteRequest(server.ConnOf(r), who, "", r.UserAgent)
-	return &request{Request: r, who: who, mode: c.opts.Mode, oldest: &c.oldest, catalog: c.catalog,
+	return &request{Request: r, who: who, mode: c.opts.Mode, oldest: &c.oldest, catalog: c.catalog, jobs: &c.jobs,
 		broker: c.opts.Access(api.Caller{Principal: who, ClientID: "console", Host: hostOf(r), Listener: Listener})}
 }
 
@@ -219,8 +222,8 @@ func hostOf(r *http.Request) string { return server.HostOf(r.RemoteAddr) }
 // formBytes bounds what a form brings: a record, at the most.
 const formBytes = 4 << 20
 
-// changing serves a form that changes something: f returns the page to go to.
-func (c *Console) changing(f func(*request) (next string, err error)) http.HandlerFunc {
+// withForm reads a posted form, and serves it if its sender is known.
+func (c *Console) withForm(serve func(http.ResponseWriter, *request)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		r.Body = http.MaxBytesReader(w, r.Body, formBytes)
 		memory := &server.Account{Budget: c.budgets.forms}
@@ -232,10 +235,16 @@ func (c *Console) changing(f func(*request) (next string, err error)) http.Handl
 			http.Error(w, "the form cannot be read: "+err.Error(), http.StatusBadRequest)
 			return
 		}
-		q := c.admit(w, r)
-		if q == nil {
-			return
+		if q := c.admit(w, r); q != nil {
+			serve(w, q)
 		}
+	}
+}
+
+// changing serves a form that changes something: f returns the page to go to.
+func (c *Console) changing(f func(*request) (next string, err error)) http.HandlerFunc {
+	return c.withForm(func(w http.ResponseWriter, q *request) {
+		r := q.Request
 		next, err := f(q)
 		if err != nil {
 			c.opts.Logger.Debug("a form was refused", "who", q.who, "path", r.URL.Path, "error", err)
@@ -248,5 +257,5 @@ func (c *Console) changing(f func(*request) (next string, err error)) http.Handl
 			"action", r.PostFormValue("action"))
 		c.recent.forget()
 		http.Redirect(w, r, next, http.StatusSeeOther)
-	}
+	})
 }

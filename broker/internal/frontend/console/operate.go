@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	parseunits "github.com/flotilla-log/flotilla/proto/units"
 )
 
 // action is something that changes the cluster. It shows what it will do before it does it, and which command does the
@@ -18,34 +19,115 @@ type action struct {
 	Danger             bool   // cannot be undone
 	Button             string
 	Fields             []field
+	// Post sends the first form by POST, because it may not fit into a URL.
+	Post bool
+	// AuditAs is for an action whose calls have no audit events. It is the kind of resource that the first field names.
+	AuditAs string
 	// now lists what the action is about, beside its form; nil: nothing.
 	now func(context.Context, Broker) (table, error)
 	// plan checks the form and says what would happen. It changes nothing.
 	plan func(context.Context, Broker, form) (plan, error)
 	// run does it, and returns the page that shows the outcome.
 	run func(context.Context, Broker, form) (next string, err error)
+	// job replaces run for an action that may take long. It continues after the request.
+	job func(context.Context, api.Broker, form) (jobResult, error)
 }
 
 type field struct {
 	Name, Label, Hint string
-	Kind              string // of an input; area: several lines; else a choice of Options
-	Options           []option
-	Optional          bool
+	// Kind is one of these:
+	//
+	//	text, number, area   one line, or several for area, without the blanks around it
+	//	exact, text-block    one line, or several for text-block, with its blanks
+	//	choice, check        one of Options; a checkbox
+	//	secret, secret-area  asked for only by the confirmation, and never shown
+	Kind     string
+	Options  []option
+	Optional bool
+	// With names the field without which a secret is not asked for.
+	With string
 }
+
+func (f field) isSecret() bool { return f.Kind == "secret" || f.Kind == "secret-area" }
 
 // clean takes away blanks around what was filled in. A group's name stays as it is: it may begin or end with blanks,
 // and without them it names another group. The same holds for a field of the kind "exact".
 func (f field) clean(value string) string {
-	if f.Name == groupField.Name || f.Kind == "exact" {
+	switch {
+	case f.Name == groupField.Name, f.Kind == "exact", f.Kind == "secret":
 		return value
+	case f.Kind == "text-block":
+		return strings.ReplaceAll(value, "\r\n", "\n") // browsers send each line break as CR LF
 	}
 	return strings.TrimSpace(value)
 }
 
 type option struct{ Value, Label string }
 
+// optionsOf returns options whose labels are their values.
+func optionsOf(values ...string) (out []option) {
+	for _, v := range values {
+		out = append(out, option{v, v})
+	}
+	return out
+}
+
 // form is what was filled in.
 type form map[string]string
+
+// checked is the value of a checkbox that is checked.
+const checked = "1"
+
+func checkedIf(condition bool) string {
+	if condition {
+		return checked
+	}
+	return ""
+}
+
+func (f form) isChecked(name string) bool { return f[name] != "" }
+
+// require refuses a form in which one of the fields is empty.
+func (f form) require(names ...string) error {
+	for _, name := range names {
+		if f[name] == "" {
+			return api.Errorf(api.CodeInvalidRequest, "the field %q is required", name)
+		}
+	}
+	return nil
+}
+
+// flags returns --NAME VALUE for each of the fields that is not empty.
+func (f form) flags(names ...string) (words []string) {
+	for _, name := range names {
+		if f[name] != "" {
+			words = append(words, "--"+name, f[name])
+		}
+	}
+	return words
+}
+
+// switches returns --NAME for each of the checkboxes that is checked.
+func (f form) switches(names ...string) (words []string) {
+	for _, name := range names {
+		if f.isChecked(name) {
+			words = append(words, "--"+name)
+		}
+	}
+	return words
+}
+
+// size is the value of a field in bytes, 0 if it is empty.
+func (f form) size(name string) (int64, error) {
+	if f[name] == "" {
+		return 0, nil
+	}
+	n, err := parseunits.ParseSize(f[name])
+	if err != nil {
+		return 0, api.Errorf(api.CodeInvalidRequest, "%s: %v", name, err)
+	}
+	return n, nil
+}
 
 // number is the value of a field, 0 if it is empty.
 func (f form) number(name string) (int32, error) {
@@ -95,6 +177,15 @@ type plan struct {
 	table
 	Command string
 	Nothing bool // there is nothing to do
+	Notes   []string
+	Diff    comparison
+	// Refusal says why the action would fail. Unlike an error, it is shown with the rest of the plan.
+	Refusal string
+	// State describes what the action acts on. Unless it is empty, the confirmation plans again, and is refused if the
+	// state differs.
+	State string
+	// Pins are passed to run, under their names with pinPrefix.
+	Pins form
 }
 
 type table struct {
@@ -124,8 +215,10 @@ var (
 	}
 )
 
-// brokerActions is the group of actions that tenants cannot use.
 const brokerActions = "Brokers"
+
+// operatorGroups are the groups of actions that tenants cannot use.
+var operatorGroups = []string{brokerActions, quotaGroup, tenantGroup, backupGroup, mirrorGroup}
 
 // actions are all actions, in the order of the Operate page.
 var actions = slices.Concat(
@@ -134,10 +227,23 @@ var actions = slices.Concat(
 	queueActions,
 	mqttActions,
 	connectionActions,
+	publishActions,
+	schemaActions,
+	userActions,
+	aclActions,
+	quotaActions,
 	clusterActions,
+	tenantActions,
+	backupActions,
+	mirrorActions,
 )
 
-func (a *action) offeredTo(q *request) bool { return a.Group != brokerActions || !q.ofTenant() }
+func (a *action) offeredTo(q *request) bool {
+	return !q.ofTenant() || !slices.Contains(operatorGroups, a.Group)
+}
+
+// whole returns the caller's broker with the operations that Broker lacks. Options.Access returns nothing less.
+func whole(b Broker) api.Broker { return b.(api.Broker) }
 
 func actionOf(q *request, name string) (*action, error) {
 	i := slices.IndexFunc(actions, func(a action) bool { return a.Name == name })
@@ -153,6 +259,7 @@ func actionOf(q *request, name string) (*action, error) {
 type operateView struct {
 	Groups  []actionGroup
 	Moves   []api.Reassignment
+	Jobs    []job
 	Command string
 }
 
@@ -162,7 +269,7 @@ type actionGroup struct {
 }
 
 func operatePage(q *request) (any, string, error) {
-	v := &operateView{Command: command("--help")}
+	v := &operateView{Command: command("--help"), Jobs: q.jobs.of(q.who)}
 	for _, a := range actions {
 		if !a.offeredTo(q) {
 			continue
@@ -175,57 +282,6 @@ func operatePage(q *request) (any, string, error) {
 	}
 	v.Moves, _ = q.broker.Reassignments(q.Context(), nil) // not for everybody
 	return v, "", nil
-}
-
-type doView struct {
-	*action
-	Form    form
-	Plan    *plan
-	Now     table
-	Refused string
-}
-
-// Help is the command for who wants to know more before the form is filled in.
-func (a *action) Help() string { return "flotilla " + a.Does + " --help" }
-
-// doPage shows the form of an action and, once it is filled in, what it would do.
-func doPage(q *request) (any, string, error) {
-	a, err := actionOf(q, q.FormValue("action"))
-	if err != nil {
-		return nil, "", err
-	}
-	v := &doView{action: a, Form: form{}}
-	for _, f := range a.Fields {
-		v.Form[f.Name] = f.clean(q.FormValue(f.Name))
-	}
-	if a.now != nil {
-		if v.Now, err = a.now(q.Context(), q.broker); err != nil {
-			return nil, a.Title, err
-		}
-	}
-	if q.FormValue("plan") == "" && len(a.Fields) > 0 {
-		return v, a.Title, nil
-	}
-	p, err := a.plan(q.Context(), q.broker, v.Form)
-	if err != nil {
-		v.Refused = err.Error()
-	} else {
-		v.Plan = &p
-	}
-	return v, a.Title, nil
-}
-
-// perform does what the page before has shown.
-func perform(q *request) (string, error) {
-	a, err := actionOf(q, q.PostFormValue("action"))
-	if err != nil {
-		return "", err
-	}
-	f := form{}
-	for _, one := range a.Fields {
-		f[one.Name] = one.clean(q.PostFormValue(one.Name))
-	}
-	return a.run(q.Context(), q.broker, f)
 }
 
 func topicLink(name string) string { return link("/topic", "name", name) }

@@ -52,6 +52,15 @@ var pages = []page{
 	{path: "/pulsar", title: "Pulsar subscriptions", template: "pulsar", every: 5 * time.Second, look: pulsarPage},
 	{path: "/kinesis", title: "Kinesis streams", template: "kinesis", every: 5 * time.Second, look: kinesisPage},
 	{path: "/tenants", title: "Tenants", tab: "/", template: "tenants", every: 2 * time.Second, look: tenantsPage},
+	{path: "/users", title: "Users", tab: "/users", template: "inventory", look: usersPage},
+	{path: "/acls", title: "ACLs", tab: "/acls", template: "inventory", look: aclsPage},
+	{path: "/why", title: "Check access", tab: "/why", template: "why", look: whyPage},
+	{path: "/quotas", title: "Quotas", tab: "/quotas", template: "inventory", look: quotasPage},
+	{path: "/backups", title: "Backups", tab: "/backups", template: "backups", look: backupsPage},
+	{path: "/recovery", title: "Last recovery", tab: "/backups", template: "recovery", look: recoveryPage},
+	{path: "/mirrors", title: "Mirrors", tab: "/mirrors", template: "inventory", every: 5 * time.Second,
+		look: mirrorsPage},
+	{path: "/job", title: "Job", tab: "/operate", template: "job", look: jobPage},
 	{path: "/operate", title: "Operate", tab: "/operate", template: "operate", look: operatePage},
 	{path: "/do", title: "Operate", tab: "/operate", template: "do", look: doPage},
 }
@@ -65,7 +74,8 @@ type layout struct {
 	CanWrite bool
 	Data     any
 	Error    string
-	Retry    bool // the error may pass by itself
+	Why      string // the page that explains a refusal
+	Retry    bool   // the error may pass by itself
 }
 
 //go:embed pages
@@ -157,7 +167,7 @@ func (c *Console) render(q *request, p page, data any, err error) (status int, b
 	name := p.template
 	if err != nil {
 		l.Error, l.Retry, l.Data, name = err.Error(), p.every > 0 && api.CodeOf(err).Retriable(), nil, "error"
-		status = statusOf(err)
+		status, l.Why = statusOf(err), whyLink(err)
 	}
 	content := execute(name, l)
 	return status, execute("layout", struct {

@@ -474,56 +474,6 @@ func readable(b []byte) bool {
 		!strings.ContainsFunc(string(b), func(r rune) bool { return unicode.IsControl(r) && !unicode.IsSpace(r) })
 }
 
-// produce writes the record of a form, and returns the page that shows it.
-func produce(q *request) (string, error) {
-	topic := q.PostFormValue("topic")
-	partitions, err := q.partitionsOf(topic)
-	if err != nil {
-		return "", err
-	}
-	r := record.Record{Timestamp: time.Now().UnixMilli(), Value: []byte(q.PostFormValue("value"))}
-	if key := q.PostFormValue("key"); key != "" {
-		r.Key = []byte(key)
-	}
-	if q.PostFormValue("null") != "" {
-		r.Value = nil
-	}
-	for line := range strings.Lines(q.PostFormValue("headers")) {
-		if line = strings.TrimSpace(line); line == "" {
-			continue
-		}
-		name, value, ok := strings.Cut(line, ":")
-		if !ok {
-			return "", api.Errorf(api.CodeInvalidRequest,
-				"the header %q has no colon: write name: value, one on each line", line)
-		}
-		r.Headers = append(r.Headers,
-			record.HeaderField{Key: strings.TrimSpace(name), Value: []byte(strings.TrimSpace(value))})
-	}
-	var partitioner string
-	if b, ok := q.broker.(api.Broker); ok {
-		partitioner = b.Metadata([]string{topic}).Topics[0].KeyPartitioner
-	}
-	partition, err := partitionFor(q.PostFormValue("partition"), partitioner, r.Key, partitions)
-	if err != nil {
-		return "", err
-	}
-	b := record.NewBuilder(record.BuilderOptions{})
-	if err := b.Append(r); err != nil {
-		return "", err
-	}
-	batch, err := b.Build()
-	if err != nil {
-		return "", err
-	}
-	res, err := q.broker.AppendAnywhere(q.Context(),
-		api.AppendRequest{TopicPartition: api.TopicPartition{Topic: topic, Partition: partition}, Batch: batch})
-	if err != nil {
-		return "", err
-	}
-	return link("/records", "topic", topic, "partition", partition, "from", "offset", "at", res.BaseOffset), nil
-}
-
 // partitionFor is the partition asked for, else the one of the key, as clients choose it.
 func partitionFor(asked, partitioner string, key []byte, partitions int32) (int32, error) {
 	switch {

@@ -3,6 +3,7 @@ package console
 import (
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
@@ -34,7 +35,14 @@ type subjectView struct {
 	Shown    schemas.Version
 	Text     content
 	Versions []schemas.Version // newest first
+	// From is the version that Diff compares the shown one with, or 0.
+	From    int32
+	Diff    comparison
+	Command string
 }
+
+// TypeOption is the type of the shown version, as the form for a new version names it.
+func (v *subjectView) TypeOption() string { return strings.ToLower(string(v.Shown.Type)) }
 
 // subjectPage shows one version of a subject, and lists the others.
 func subjectPage(q *request) (_ any, title string, err error) {
@@ -51,7 +59,28 @@ func subjectPage(q *request) (_ any, title string, err error) {
 		return nil, "", err
 	}
 	v.Text = contentOf([]byte(v.Shown.Text))
+	v.Command = command("schema", "get", "--version", strconv.Itoa(int(v.Shown.Version)), "--", req.Subject)
+	if err := v.compare(q); err != nil {
+		return nil, "", err
+	}
 	v.Versions, err = q.registry().ListSchemas(q.Context(), schemas.ListRequest{Subject: req.Subject})
 	slices.Reverse(v.Versions)
 	return v, req.Subject, err
+}
+
+// compare adds the changes since the version in the parameter "from", if there is one.
+func (v *subjectView) compare(q *request) error {
+	from, err := form{"from": q.FormValue("from")}.number("from")
+	if from == 0 {
+		return err
+	}
+	before, err := q.registry().GetSchemaVersion(q.Context(),
+		schemas.VersionRequest{Subject: v.Shown.Subject, Version: from})
+	if err != nil {
+		return err
+	}
+	v.From, v.Diff = before.Version, compareSchemas(before.Text, v.Shown.Text)
+	v.Command = command("schema", "diff", "--from", strconv.Itoa(int(v.From)), "--to", strconv.Itoa(int(v.Shown.Version)),
+		"--", v.Shown.Subject)
+	return nil
 }
