@@ -39,3 +39,10 @@ func TestChangesAndFilters(t *testing.T) {
 		}
 	}
 }
+
+func TestBlankFilterIsRefused(t *testing.T) {
+	got := runCLI(t, "", "consume", "orders", "--filter", " ", "--brokers", "127.0.0.1:1")
+	if got.code != cli.ExitUsage || !strings.Contains(got.stderr, "only white space") {
+		t.Errorf("%+v", got)
+	}
+}

@@ -138,7 +138,8 @@ func users(ctx context.Context, t *testing.T, d *devRun, settings string, cfg *t
 	for _, step := range [][2]string{
 		{"acl add --principal User:alice --operation all --topic secrets --deny",
 			"nothing changed: 1 ACL already existed\n"},
-		{"acl add --principal User:alice --operation read,write --group billing --prefixed", "added 1 ACL; 1 already existed\n"},
+		{"acl add --principal User:alice --operation read,write --group billing --prefixed",
+			"added 1 ACL; 1 already existed\n"},
 		{"acl remove --principal User:alice", "removed 3 ACLs\n"},
 		{"acl remove --principal User:alice", "nothing changed: no ACL matches\n"},
 	} {

@@ -86,11 +86,23 @@ func TestProfilePrecedence(t *testing.T) {
 		{"PROFILE", "", "cluster diagnose --profile test", plain("127.0.0.1:2")},
 		{"PROFILE", "missing", "dev", plain("127.0.0.1:7070")},
 		{"PROFILE", "prod", "broker", plain("127.0.0.1:7070")},
+		{"PROFILE", "missing", "kafka-check 127.0.0.1:3", plain("127.0.0.1:7070")},
 	} {
 		t.Run(c.args, func(t *testing.T) {
 			t.Setenv(cli.EnvPrefix+c.variable, c.value)
 			if got, err := connectionOf(t, c.args); err != nil || !reflect.DeepEqual(got, c.want) {
 				t.Errorf("with %s=%s: %+v, %v", c.variable, c.value, got, err)
+			}
+		})
+	}
+	for _, flag := range []string{"user", "password-file", "token-file"} {
+		t.Run("login in "+cli.EnvName(flag), func(t *testing.T) {
+			t.Setenv(cli.EnvName(flag), "other")
+			if _, err := connectionOf(t, "topic list"); err == nil || !strings.Contains(err.Error(), "--profile prod") {
+				t.Errorf("the current profile takes a login that may be another cluster's: %v", err)
+			}
+			if _, err := connectionOf(t, "topic list --profile prod"); err != nil {
+				t.Errorf("with a named profile: %v", err)
 			}
 		})
 	}

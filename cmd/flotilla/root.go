@@ -123,7 +123,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 		clustercmd.HealthCommand(a),
 		topiccmd.TopicCommand(a), recordcmd.ProduceCommand(a), recordcmd.ConsumeCommand(a), recordcmd.GetCommand(a),
 		queuecmd.QueueCommand(a), groupcmd.GroupCommand(a), groupcmd.TxnCommand(a), messagingcmd.MQTTCommand(a),
-		clustercmd.ClusterCommand(a), clustercmd.BackupCommand(a), clustercmd.TopCommand(a), kafkacheck.KafkaCheckCommand(a),
+		clustercmd.ClusterCommand(a), clustercmd.BackupCommand(a), clustercmd.TopCommand(a),
 		clustercmd.KubernetesCommand(a), clustercmd.ConnectionCommand(a),
 		mirrorcmd.MirrorCommand(a), schemacmd.SchemaCommand(a),
 		messagingcmd.RoutingCommand(a), messagingcmd.DefinitionsCommand(a),
@@ -132,7 +132,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 	)
 	for _, local := range []*cobra.Command{
 		brokercmd.BrokerCommand(a), brokercmd.DevCommand(a), brokercmd.ContainerCommand(a), securitycmd.CertsCommand(a),
-		logcmd.LogCommand(a), profilecmd.ProfileCommand(a), versionCommand(a),
+		kafkacheck.KafkaCheckCommand(a), logcmd.LogCommand(a), profilecmd.ProfileCommand(a), versionCommand(a),
 	} {
 		root.AddCommand(cli.WithoutProfile(local))
 	}

@@ -89,7 +89,8 @@ func (e *Engine) Progress(ctx context.Context) ([]storage.Progress, error) {
 	}
 	for restore, topics := range runningRestores(e.route.Metadata.Latest()) {
 		if err := e.measureRestore(ctx, &restore, topics, downloaded); err != nil {
-			return nil, coded(err)
+			// A restore that cannot read its manifest is still running, and must not hide the other operations.
+			restore.DoneBytes, restore.TotalBytes = 0, 0
 		}
 		list = append(list, restore)
 	}

@@ -44,7 +44,7 @@ const devLong = `Run a three-broker development cluster in one process.
 The brokers listen on the loopback interface and store their data in --dir, where it persists across
 restarts. Broker n (from 0) uses seven consecutive ports from --port-base + 10n: gRPC, replication,
 gossip, Kafka, console and metrics, SQS, Pub/Sub. Its AMQP port is --port-base + 30 + 20n, and accepts
-guest/guest. Other 'flotilla' commands connect to port 7070 by default.
+guest/guest. Other 'flotilla' commands connect to port 7070, unless a profile is selected.
 
 When all brokers are ready, the command prints one line to standard output. Each ADDRS is a
 comma-separated list of host:port, and later versions may add fields:

@@ -109,6 +109,13 @@ func (a *App) applyProfile(cmd *cobra.Command) error {
 	if err != nil || name == "" {
 		return WithCode(ExitUsage, err)
 	}
+	// A login in the environment or the file may belong to the default brokers, so only a named profile receives it.
+	for _, flag := range []string{"user", "password-file", "token-file"} {
+		if a.Profile == "" && given(flag) && !a.Typed(flag) {
+			return UsageErrorf("%s or the configuration file has a login that may not belong to the current profile: "+
+				"pass --profile %s to use it there, or name its brokers", EnvName(flag), name)
+		}
+	}
 	a.profileInUse = name
 	if given("brokers") {
 		a.profileInUse += " at " + strings.Join(a.Brokers, ",")

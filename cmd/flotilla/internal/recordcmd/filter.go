@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
@@ -34,6 +35,9 @@ func parseFilters(texts []string) ([]search.Filter, error) {
 	}
 	filters := make([]search.Filter, len(texts))
 	for i, text := range texts {
+		if strings.TrimSpace(text) == "" {
+			return nil, cli.UsageErrorf("--filter has only white space, and would match every record")
+		}
 		var err error
 		if filters[i], err = search.Parse(text); err != nil {
 			return nil, cli.WrapOption("--filter", err)
