@@ -45,3 +45,15 @@ func TestConfinedPoliciesConfineTheRoutesThatTheyChoose(t *testing.T) {
 		}
 	}
 }
+
+func TestRedrivesDoNotTrustConfinedRoutesToTopics(t *testing.T) {
+	f := newFixture(t)
+	confined := &mq.Queue{Settings: mq.QueueSettings{ConfineDeadLetters: true}}
+	queue, topic := &mq.Queue{Topic: "q"}, &mq.Queue{Topic: "t", Stream: true}
+	if !f.withholds(confined, topic) {
+		t.Error("a confined route leads to a plain topic")
+	}
+	if f.withholds(confined, queue) || f.withholds(queue, topic) {
+		t.Error("a route to a queue, or one that an ACL has allowed, is withheld")
+	}
+}

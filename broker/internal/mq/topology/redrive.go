@@ -80,7 +80,13 @@ func (t *Topology) routesDeadLetter(ctx context.Context, from *mq.Queue, m *mq.M
 		}
 	}
 	letter.Exchange = *exchange
-	return t.reaches(ctx, from.Name.VHost, &letter, func(q *mq.Queue) bool { return q.Topic == topic })
+	return t.reaches(ctx, from.Name.VHost, &letter,
+		func(q *mq.Queue) bool { return q.Topic == topic && !t.withholds(from, q) })
+}
+
+// withholds reports whether the confinement of a queue's route keeps its dead letters from a destination.
+func (t *Topology) withholds(from, to *mq.Queue) bool {
+	return from.Settings.ConfineDeadLetters && t.needsACL(to)
 }
 
 // reaches reports whether a message has a route to a wanted queue.

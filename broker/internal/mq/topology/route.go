@@ -299,9 +299,11 @@ func (w *walk) findByName(ctx context.Context, vhost string, deadLetter bool) er
 // closedToAlternates reports whether the default exchange leaves a queue out when it is an alternate exchange. Outside
 // the default virtual host, a RabbitMQ permission is enough to make it one.
 func (t *Topology) closedToAlternates(q *mq.Queue) bool {
-	if tenancy.Local(q.Name.VHost) == mq.DefaultVHost {
-		return false
-	}
+	return tenancy.Local(q.Name.VHost) != mq.DefaultVHost && t.needsACL(q)
+}
+
+// needsACL reports whether no RabbitMQ permission covers the topic of a queue.
+func (t *Topology) needsACL(q *mq.Queue) bool {
 	stored := t.topicOf(q.Topic)
 	return q.IsPlainTopic() || stored != nil && topicrules.StoresMQTT(stored.Name, stored.Settings)
 }
