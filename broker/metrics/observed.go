@@ -52,14 +52,15 @@ func (o *observed) After(c *ops.Call) {
 	case c.Op.Quota == ops.ProduceBytes:
 		topic, _ := c.Target()
 		messages, bytes := stored(c)
-		o.CountWrite(c.Caller(), topic, "", messages, bytes)
+		o.CountWrite(c.Caller(), "", topic, "", messages, bytes)
 	}
 }
 
 // CountWrite implements ops.WriteCounter.
-func (o *observed) CountWrite(who *api.Caller, topic, exchange string, messages, bytes int) {
+func (o *observed) CountWrite(who *api.Caller, protocol, topic, exchange string, messages, bytes int) {
 	if messages > 0 || bytes > 0 {
-		o.set.writers.wrote(writerKey{Caller: *who, protocol: o.listener, topic: topic, exchange: exchange}, messages, bytes)
+		key := writerKey{Caller: *who, protocol: cmp.Or(protocol, o.listener), topic: topic, exchange: exchange}
+		o.set.writers.wrote(key, messages, bytes)
 	}
 }
 

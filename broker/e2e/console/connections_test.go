@@ -43,11 +43,7 @@ func openConnection(s suite, filter client.ClientConnectionFilter) (found client
 
 func dialListener(u user, protocol string) *tls.Conn {
 	u.s.Helper()
-	nc, err := tls.Dial("tcp", u.s.b.Addr(protocol), u.tls)
-	u.s.must(err)
-	u.s.Cleanup(func() { _ = nc.Close() })
-	u.s.must(nc.SetDeadline(time.Now().Add(brokertest.Patience)))
-	return nc
+	return dialAddress(u, u.s.b.Addr(protocol))
 }
 
 func testAMQPConnection(s suite) {

@@ -9,7 +9,7 @@ import (
 // Producer is a client that has written to a topic in the last hour. Connections that agree in the first five fields
 // are one producer, also at different brokers.
 type Producer struct {
-	// Protocol is the name of the front end, such as kafka, amqp, mqtt or sqs.
+	// Protocol is a name such as kafka, amqp, amqp-1.0, mqtt or sqs.
 	Protocol string
 	// User and Host are empty for a caller who may not describe the cluster.
 	User, Host string

@@ -44,8 +44,10 @@ type Publish struct {
 	writer ops.Permissions // see Writer
 }
 
-// SetProducer implements ops.Producing.
-func (p *Publish) SetProducer(producer ops.Producer) { p.Producer = producer }
+// SetProducer implements ops.Producing. It keeps the protocol that the front end has set.
+func (p *Publish) SetProducer(producer ops.Producer) {
+	p.Producer.Counter, p.Producer.Who = producer.Counter, producer.Who
+}
 
 // Publisher is the front end's side of Publish. Its methods must not block, and may be called before Publish returns.
 type Publisher interface {

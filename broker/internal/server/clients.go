@@ -71,6 +71,9 @@ func Introduce(nc net.Conn, in Introduction) {
 	}
 }
 
+// Withdraw undoes Introduce. A protocol calls it before it confirms a logout, which the socket may outlast.
+func (c *Client) Withdraw() { c.client.introduction.Store(nil) }
+
 // NoteWebSocket records that the client uses WebSocket.
 func (c *Client) NoteWebSocket() { c.client.webSocket.Store(true) }
 

@@ -59,6 +59,19 @@ func TestDisconnectLetsTheProtocolGiveTheReason(t *testing.T) {
 	}
 }
 
+func TestAClientThatHasLoggedOutIsNotAmongTheClients(t *testing.T) {
+	s := NewServer(Config{Name: "test"})
+	s.HandleTCP(func(c *Client) {
+		Introduce(c.Conn, Introduction{ClientID: "me"})
+		before := len(s.Clients())
+		c.Withdraw()
+		_, _ = fmt.Fprint(c, before, len(s.Clients()))
+	})
+	if got := reply(t, send(t, listen(t, s), "")); got != "1 0" {
+		t.Errorf("clients before and after: %s", got)
+	}
+}
+
 func TestUsersOfAProxyOutlastItsConnection(t *testing.T) {
 	s := NewServer(Config{Name: "test"})
 	closed := make(chan struct{})

@@ -36,6 +36,7 @@ func TestFiltersAndScopes(t *testing.T) {
 		{clients.Scope{}, clients.ListRequest{}, []string{"1-1", "1-3"}},
 		{clients.Scope{OnlyUsers: true}, clients.ListRequest{}, []string{"1-1"}},
 		{clients.Scope{Tenant: acme}, clients.ListRequest{}, []string{"1-2"}},
+		{clients.Scope{Tenant: tenancy.NewKey("acme")}, clients.ListRequest{}, nil}, // a later tenant with the name
 		{operator, clients.ListRequest{User: "ada@acme"}, []string{"1-2"}},
 		{operator, clients.ListRequest{Protocol: "kafka", Find: "bILL"}, []string{"1-1"}},
 		{operator, clients.ListRequest{Address: "10.0.0.1"}, []string{"1-1"}},

@@ -110,6 +110,7 @@ func (c *conn) disconnect(reason string) { c.Abort(connectionForced.errorf("%s",
 func (c *conn) finish(err error) {
 	err = c.End(err)
 	defer c.in.discard()
+	c.nc.Withdraw()
 	var last []byte
 	e, failed := errors.AsType[exception](err)
 	switch {

@@ -158,7 +158,7 @@ var connectionActions = []action{{
 	Fields: []field{
 		{Name: "id", Label: "Connection", Kind: "text", Hint: "Its ID, from the Connections page."},
 		{Name: "reason", Label: "Reason", Kind: "text", Optional: true,
-			Hint: "For the audit log, and for clients of AMQP, STOMP, OpenWire and MQTT 5."},
+			Hint: "For the audit log, and for clients of AMQP, STOMP and MQTT 5."},
 	},
 }}
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
@@ -40,5 +41,16 @@ func TestPagesAreNotSharedBetweenHosts(t *testing.T) {
 		for _, m := range c.recent.pages {
 			m.begun = time.Now().Add(time.Hour) // it stays recent on a slow machine
 		}
+	}
+}
+
+func TestPagerKeepsTheSearchText(t *testing.T) {
+	var page strings.Builder
+	data := dict("Pager", Pager{Find: "a&b#c+d", Before: 1, After: 3}, "Path", "/topics?")
+	if err := parsed.ExecuteTemplate(&page, "pages", data); err != nil {
+		t.Fatal(err)
+	}
+	if strings.Count(page.String(), "find=a%26b%23c%2Bd&amp;page=") != 2 {
+		t.Error(page.String())
 	}
 }

@@ -116,6 +116,7 @@ func (c *conn) locked(f func()) {
 // finish closes the session before the socket, so that a client that reconnects does not trigger its own will.
 func (c *conn) finish(err error) {
 	err = c.End(err)
+	c.nc.Withdraw()
 	c.releaseInput()
 	c.in.discard()
 	defer c.CloseAfter(2 * pushconn.CloseTimeout)()

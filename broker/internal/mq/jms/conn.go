@@ -99,6 +99,7 @@ func (c *Conn) Close(last []byte) {
 	c.cancelConsumers()
 	c.flushBriefly()
 	if c.registered != nil {
+		c.nc.Withdraw()
 		c.registered.Close()
 	}
 	defer c.socket.CloseAfter(5 * pushconn.CloseTimeout)()

@@ -31,6 +31,7 @@ type identity struct {
 	instance       string // a digest, or empty
 	unique         string // random
 	origin         string // marks messages to topics, for Subscription.NoLocal
+	protocol       string // for operators, if it differs from the name of the front end
 	encrypted      bool
 }
 
@@ -103,17 +104,17 @@ func (c *Conn) Open(h Hello) error {
 		Addr: c.nc.RemoteAddr().String(), Listener: c.nc.Listener, Since: time.Now(), ID: c.clientID,
 		Software: label(h.Software), Version: label(h.Version),
 	}
+	if h.Protocol == "AMQP 1.0" { // it shares its listener with AMQP 0-9-1
+		c.protocol = "amqp-1.0"
+	}
 	c.broker = c.server.Access(c.caller())
 	if err := c.register(h, info); err != nil {
 		c.broker = nil
 		return err
 	}
 	c.socket.LiftDeadline()
-	in := server.Introduction{ClientID: info.ID, Software: info.Software, Version: info.Version, Disconnect: c.disconnect}
-	if h.Protocol == "AMQP 1.0" { // it shares its listener with AMQP 0-9-1
-		in.Protocol = "amqp-1.0"
-	}
-	server.Introduce(c.nc.Conn, in)
+	server.Introduce(c.nc.Conn, server.Introduction{Protocol: c.protocol, ClientID: info.ID, Software: info.Software,
+		Version: info.Version, Disconnect: c.disconnect})
 	return nil
 }
 

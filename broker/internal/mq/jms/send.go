@@ -138,7 +138,7 @@ func messageID(source string, n uint64) string {
 
 // publish creates the destination if no queue takes the message.
 func (c *Conn) publish(to Destination, o QueueOptions, p mq.Publish) (queues int, err error) {
-	p.VHost, p.Holder = mq.DefaultVHost, &c.holder
+	p.VHost, p.Holder, p.Producer.Protocol = mq.DefaultVHost, &c.holder, c.protocol
 	try := func() (err error) {
 		queues, err = ops.Invoke(c.ctx, c.broker, mq.OpPublish, mq.Publishing.Publish, p)
 		return err

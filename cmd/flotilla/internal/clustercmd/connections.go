@@ -103,7 +103,7 @@ to keep one away, remove its ACLs or change its password.`,
 		Args:    cli.ExactArgs("ID"),
 	}
 	cmd.Flags().StringVar(&reason, "reason", "",
-		"text for the audit log, and for clients of AMQP, STOMP, OpenWire and MQTT 5")
+		"text for the audit log, and for clients of AMQP, STOMP and MQTT 5")
 	cli.CLIOnly(cmd, "reason")
 	return a.Confirming(cmd, func(args []string) string { return fmt.Sprintf("close connection %q", args[0]) },
 		func(ctx context.Context, admin *client.Admin, args []string) error {
