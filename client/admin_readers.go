@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"google.golang.org/grpc"
@@ -34,6 +35,8 @@ type Reader struct {
 	OldestAge time.Duration
 	// Clients counts the connected consumers or members.
 	Clients int64
+	// DeadLetterTopic is the topic to which the settings of a queue or subscription send its dead letters, if any.
+	DeadLetterTopic string
 }
 
 // ReaderList has the readers of a topic, sorted by kind and name.
@@ -62,12 +65,65 @@ func (a *Admin) ListReaders(ctx context.Context, topic, name string) (ReaderList
 	for _, x := range r.GetReaders() {
 		list.Readers = append(list.Readers, Reader{ReaderRef: ReaderRef{topic, x.Kind, x.Name}, Protocol: x.Protocol,
 			Durable: x.Durable, Paused: x.Paused, Backlog: orUnknown(x.Backlog), InFlight: orUnknown(x.InFlight),
-			OldestAge: time.Duration(orUnknown(x.OldestAgeMs)) * time.Millisecond, Clients: orUnknown(x.Clients)})
+			OldestAge: time.Duration(orUnknown(x.OldestAgeMs)) * time.Millisecond, Clients: orUnknown(x.Clients),
+			DeadLetterTopic: x.DeadLetterTopic})
 	}
 	for _, u := range r.GetUnavailable() {
 		list.Unavailable = append(list.Unavailable, UnavailableReaders{u.Kinds, u.Reason})
 	}
 	return list, err
+}
+
+// FoundReader is a result of FindReaders.
+type FoundReader struct {
+	ReaderRef
+	// Backlog is an upper bound, or negative if it is unknown.
+	Backlog int64
+}
+
+// FoundReaders has readers of several topics, beginning with the largest backlog.
+type FoundReaders struct {
+	Readers []FoundReader
+	// Omitted counts the readers beyond the limits of a search. A narrower search finds them.
+	Omitted int64
+	// IncompleteTopics counts the topics that may have further readers, which could not be listed.
+	IncompleteTopics int
+}
+
+// FindReaders searches the readers of all topics that the caller may describe. text is a part of the name of the reader
+// or of its topic, in any case. An empty text or kind selects all.
+func (a *Admin) FindReaders(ctx context.Context, text, kind string) (FoundReaders, error) {
+	r, err := admin(ctx, a, "FindReaders", &pb.ListReadersRequest{Search: &pb.ReaderSearch{Text: text, Kind: kind}},
+		func(cn *conn, ctx context.Context, q *pb.ListReadersRequest) (*pb.ListReadersResponse, error) {
+			return pb.NewReadersClient(cn.cc).ListReaders(ctx, q)
+		})
+	found := FoundReaders{Omitted: r.GetOmitted(), IncompleteTopics: int(r.GetIncompleteTopics())}
+	for _, x := range r.GetReaders() {
+		found.Readers = append(found.Readers, FoundReader{ReaderRef{x.Topic, x.Kind, x.Name}, orUnknown(x.Backlog)})
+	}
+	return found, err
+}
+
+// ReaderHistory has series of equal length, each with its newest point last. A negative point is unknown.
+type ReaderHistory struct {
+	// Step is the time between two points.
+	Step                 time.Duration
+	Backlog, OldestAgeMs []int64
+	// AcksPerSecond has, for a consumer group, the records that it commits.
+	AcksPerSecond []int64
+}
+
+// ReaderHistory returns up to 720 of the newest points of a reader, which is an hour. The brokers always sample the
+// readers with the largest backlogs, and any other for an hour after this call.
+func (a *Admin) ReaderHistory(ctx context.Context, r ReaderRef, points int) (ReaderHistory, error) {
+	req := &pb.GetReaderHistoryRequest{Topic: r.Topic, Kind: r.Kind, Name: r.Name,
+		Points: int32(min(max(points, 0), math.MaxInt32))}
+	resp, err := admin(ctx, a, "GetReaderHistory", req,
+		func(cn *conn, ctx context.Context, q *pb.GetReaderHistoryRequest) (*pb.GetReaderHistoryResponse, error) {
+			return pb.NewReadersClient(cn.cc).GetReaderHistory(ctx, q)
+		})
+	return ReaderHistory{Step: time.Duration(resp.GetStepMs()) * time.Millisecond, Backlog: resp.GetBacklog(),
+		OldestAgeMs: resp.GetOldestAgeMs(), AcksPerSecond: resp.GetAcksPerSecond()}, err
 }
 
 func orUnknown(figure *int64) int64 {

@@ -268,6 +268,8 @@ type ClusterStatus struct {
 	FeatureLevelHeldBy []int32 `json:"feature_level_held_by,omitempty"`
 	// Warnings need attention but do not affect health, such as a paused push subscription.
 	Warnings []string `json:"warnings,omitempty"`
+	// InternalTopics counts the topics in which the brokers keep their own state. Topics and Partitions leave them out.
+	InternalTopics int32 `json:"internal_topics,omitempty"`
 }
 
 // ReplicaMove is one replica on its way from one broker to another.

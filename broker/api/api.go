@@ -452,14 +452,17 @@ type ClusterStatus struct {
 	Self       BrokerID
 	Version    string
 	// Level is the cluster's feature level. HeldBy are the brokers that do not support the next one, where others do.
-	Level      feature.Level
-	HeldBy     []BrokerID
-	Brokers    []BrokerStatus
+	Level   feature.Level
+	HeldBy  []BrokerID
+	Brokers []BrokerStatus
+	// Topics and Partitions include queues and dead-letter queues, and leave out internal topics.
 	Topics     int
 	Partitions int
 	Problems   []PartitionProblem
 	// Warnings need attention, but do not affect the health of the cluster.
 	Warnings []string
+	// InternalTopics counts the topics in which the brokers keep their own state. It is 0 for the user of a tenant.
+	InternalTopics int
 }
 
 // Quorum is the group of replicas that keeps the cluster's metadata. Its leader is the controller.

@@ -74,7 +74,7 @@ Connections/ListClientConnections Connections/ListTopicProducers
 Access/ExplainAccess
 Schemas/CheckSchema Schemas/GetSchema Schemas/GetSchemaVersion Schemas/ListSchemas Schemas/GetSchemaConfig
 Admin/ListTopics Admin/DescribeTopic Admin/ListReassignments Admin/ListGroups Admin/DescribeGroup Cluster/GetMetadata
-Load/DescribeLoad Load/ListHotTopics MQTT/ListMQTTSessions Readers/ListReaders
+Load/DescribeLoad Load/ListHotTopics MQTT/ListMQTTSessions Readers/ListReaders Readers/GetReaderHistory
 Cluster/WatchMetadata Cluster/Status Cluster/ListClients Cluster/GetHistory Cluster/Diagnose Cluster/DescribeSettings
 Groups/FindCoordinator Groups/Join Groups/Heartbeat Groups/Leave Groups/CommitOffsets Groups/FetchOffsets Log/Produce
 Log/ProduceStream Log/Fetch Log/Read Log/ListOffsets Log/InitProducer Security/ListUsers Security/ListAcls

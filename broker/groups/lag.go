@@ -53,6 +53,10 @@ func sumLags(groups []string, offsets []api.GroupOffset) []metrics.Lag {
 		}
 		out[n].Records += max(o.Lag, 0)
 		out[n].Time = max(out[n].Time, o.LagTime)
+		if o.Offset >= 0 {
+			out[n].Committed += int64(o.Offset)
+			out[n].Partitions++
+		}
 	}
 	slices.SortStableFunc(out, func(x, y metrics.Lag) int { return cmp.Compare(y.Records, x.Records) })
 	return out[:min(len(out), metrics.LagsMax)]

@@ -11,6 +11,8 @@ var (
 		"topic", "kind", "reader")
 	backlogsOmitted = readerDesc("backlogs_omitted",
 		"Queues and subscriptions without backlog metrics, because this broker reports only its 2,000 largest.")
+	readerHistories = readerDesc("histories",
+		"Readers other than consumer groups whose last hour this broker keeps in memory, 3,000 at most.")
 )
 
 func readerDesc(name, help string, labels ...string) *prometheus.Desc {
@@ -22,6 +24,8 @@ type Backlogs struct {
 	Readers []Backlog
 	// Omitted counts the others.
 	Omitted int64
+	// Histories is the result of Set.ReaderHistories.
+	Histories int
 }
 
 // Backlog is what one queue or subscription has not acknowledged. AgeMs is negative if it is unknown.
@@ -37,7 +41,7 @@ type backlogCollector func() Backlogs
 
 // Describe implements prometheus.Collector.
 func (backlogCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{backlogMessages, backlogAge, backlogsOmitted} {
+	for _, d := range []*prometheus.Desc{backlogMessages, backlogAge, backlogsOmitted, readerHistories} {
 		ch <- d
 	}
 }
@@ -46,6 +50,7 @@ func (backlogCollector) Describe(ch chan<- *prometheus.Desc) {
 func (look backlogCollector) Collect(ch chan<- prometheus.Metric) {
 	e, all := emitter{ch}, look()
 	e.gauge(backlogsOmitted, float64(all.Omitted))
+	e.gauge(readerHistories, float64(all.Histories))
 	for _, b := range all.Readers {
 		e.gauge(backlogMessages, float64(b.Messages), b.Topic, b.Kind, b.Reader)
 		if b.AgeMs >= 0 {

@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -16,7 +17,7 @@ const LagsMax = 2000
 // history is the last hour of what people look at first: one point for each api.HistoryStep.
 //
 // It costs 3 KB for each series that was ever above 0. With topicsMax topics, LagsMax groups and writersMax clients
-// that is 33 MB; a broker with a hundred busy topics needs 1 MB.
+// that is 39 MB, and ReaderHistoriesMax readers add 28 MB. A broker with a hundred busy topics needs 1 MB.
 type history struct {
 	mu    sync.Mutex
 	steps int // since the start
@@ -25,6 +26,10 @@ type history struct {
 	counters map[seriesKey]float64
 	appends  []*dto.Bucket
 	at       time.Time
+	lags     map[seriesKey]Lag // of the last step
+
+	readers map[ReaderKey]*readerLines
+	sample  atomic.Pointer[func() map[ReaderKey]ReaderSample]
 }
 
 type seriesKey struct {
@@ -39,6 +44,32 @@ type remembered struct {
 	ring  *ring // nil: it was 0 all the time
 }
 
+// set keeps no ring for a series that was 0 all the time.
+func (r *remembered) set(step int, v float64) {
+	if r.ring == nil && v != 0 {
+		r.ring = new(ring)
+	}
+	if r.ring != nil {
+		r.ring[step%len(r.ring)] = float32(v)
+	}
+}
+
+// newest returns up to n points, the last of which is that of step.
+func (r remembered) newest(step, n int) []int64 {
+	points := make([]int64, min(max(n, 0), api.HistoryPoints, step-r.begun+1))
+	if r.ring == nil {
+		return points
+	}
+	for i := range points {
+		v := r.ring[(step-len(points)+1+i)%len(r.ring)]
+		points[i] = int64(v)
+		if v > 0 && v < 1 {
+			points[i] = 1 // a small rate must not look like none
+		}
+	}
+	return points
+}
+
 // ring has the point of step n at n modulo its length.
 type ring [api.HistoryPoints]float32
 
@@ -47,6 +78,9 @@ type Lag struct {
 	Group, Topic string
 	Records      int64
 	Time         time.Duration // since the oldest of the records was written
+	// Committed is the sum of the group's offsets in the topic, and Partitions counts those offsets.
+	Committed  int64
+	Partitions int
 }
 
 // Disk is the space of the file system that holds a broker's data, in bytes.
@@ -55,10 +89,12 @@ type Disk struct{ Free, Total int64 }
 // Remember adds a point to all series. It is called every api.HistoryStep.
 func (s *Set) Remember(now time.Time, disk Disk, lags []Lag) {
 	h := &s.history
+	samples := h.sampleReaders()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.rings == nil {
 		h.rings, h.counters = map[seriesKey]remembered{}, map[seriesKey]float64{}
+		h.readers = map[ReaderKey]*readerLines{}
 	}
 	elapsed := now.Sub(h.at).Seconds()
 	first := h.at.IsZero()
@@ -95,16 +131,21 @@ func (s *Set) Remember(now time.Time, disk Disk, lags []Lag) {
 	h.appends = buckets
 	h.put(seriesKey{kind: api.ResourceCluster, measure: api.DiskFree}, float64(max(disk.Free, 0)))
 	h.put(seriesKey{kind: api.ResourceCluster, measure: api.DiskTotal}, float64(max(disk.Total, 0)))
-	h.putLags(lags)
+	h.putLags(lags, max(elapsed, 0.001))
+	h.putReaders(samples)
 }
 
 // putLags forgets groups that are no longer coordinated here.
-func (h *history) putLags(lags []Lag) {
-	here := map[seriesKey]bool{}
+func (h *history) putLags(lags []Lag, seconds float64) {
+	here, before := map[seriesKey]bool{}, h.lags
+	h.lags = make(map[seriesKey]Lag, len(lags))
 	for _, l := range lags {
 		records := seriesKey{api.ResourceGroup, l.Group, l.Topic, api.Lag}
 		age := seriesKey{api.ResourceGroup, l.Group, l.Topic, api.LagTime}
-		here[records], here[age] = true, true
+		commits := seriesKey{api.ResourceGroup, l.Group, l.Topic, committedRecords}
+		here[records], here[age], here[commits] = true, true, true
+		h.lags[commits] = l
+		h.putCommits(commits, before[commits], l, seconds)
 		h.put(records, float64(l.Records))
 		h.put(age, float64(l.Time.Milliseconds()))
 	}
@@ -115,18 +156,12 @@ func (h *history) putLags(lags []Lag) {
 	}
 }
 
-// put keeps no ring for what was 0 all the time.
 func (h *history) put(key seriesKey, v float64) {
 	r, known := h.rings[key]
 	if !known {
 		r.begun = h.steps
 	}
-	if r.ring == nil && v > 0 {
-		r.ring = new(ring)
-	}
-	if r.ring != nil {
-		r.ring[h.steps%len(r.ring)] = float32(v)
-	}
+	r.set(h.steps, max(v, 0))
 	h.rings[key] = r
 }
 
@@ -135,22 +170,14 @@ func (s *Set) History(req api.HistoryRequest) []api.Series {
 	h := &s.history
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	n := min(max(req.Points, 0), h.steps, api.HistoryPoints)
 	var out []api.Series
 	for key, r := range h.rings {
-		if key.kind != req.Type || req.Name != "" && key.name != req.Name {
+		if key.kind != req.Type || req.Name != "" && key.name != req.Name || key.measure == committedRecords {
 			continue
 		}
 		line := api.Series{Name: key.name, Topic: key.topic, Measure: key.measure}
 		if r.ring != nil {
-			n := min(n, h.steps-r.begun+1)
-			line.Points = make([]int64, n)
-			for i := range n {
-				v := r.ring[(h.steps-n+1+i)%len(r.ring)]
-				if line.Points[i] = int64(v); v > 0 && v < 1 {
-					line.Points[i] = 1 // little is not nothing
-				}
-			}
+			line.Points = r.newest(h.steps, req.Points)
 		}
 		out = append(out, line)
 	}

@@ -157,6 +157,11 @@ func (q *Queues) NewService(h *replicas.Replica) *queue.Service {
 	}))
 }
 
+// DeadLetterTopicOf returns the topic that gets the dead letters of a queue or subscription, or "" if there is none.
+func (q *Queues) DeadLetterTopicOf(s *metadata.State, of api.QueueRef) string {
+	return q.parseSettings(s, of.Queue, of.Subscription).DeadLetter
+}
+
 // parseSettings finds the settings of a subscription: its own, and else those of its topic. In a topic that is no queue
 // it is a share group, and has those of share groups instead of the topic's.
 func (q *Queues) parseSettings(s *metadata.State, topic, group string) queue.Settings {

@@ -96,8 +96,9 @@ func (ad *Admin) Status(ctx context.Context) (api.ClusterStatus, error) {
 	}
 	st := api.ClusterStatus{
 		ClusterID: v.State.ClusterID, Controller: ad.node.Leader(), Self: ad.route.ID, Version: ad.cfg.Version,
-		Topics: v.State.TopicCount(), Partitions: v.State.PartitionCount(), Level: v.State.Level,
+		Level: v.State.Level,
 	}
+	countTopics(&st, v.State)
 	if lacking := v.State.Lacking(st.Level + 1); len(lacking) < len(v.State.Brokers) {
 		st.HeldBy = lacking
 	}
@@ -124,6 +125,18 @@ func (ad *Admin) Status(ctx context.Context) (api.ClusterStatus, error) {
 	st.Problems = slices.Concat(st.Problems, controller.GroupProblems(v, servers), ad.Problems(ctx, v))
 	st.Warnings = ad.pushWarnings(v.State)
 	return st, nil
+}
+
+// countTopics counts the topics that ListTopics shows by default, with their partitions, and the internal ones apart.
+func countTopics(st *api.ClusterStatus, s *metadata.State) {
+	for _, t := range s.AllTopics() {
+		if t.Internal {
+			st.InternalTopics++
+			continue
+		}
+		st.Topics++
+		st.Partitions += len(t.Partitions)
+	}
 }
 
 func loadOf(v controller.View, id api.BrokerID) *api.BrokerLoad {

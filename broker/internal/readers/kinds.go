@@ -1,6 +1,11 @@
 package readers
 
-import "github.com/flotilla-log/flotilla/broker/api"
+import (
+	"maps"
+	"slices"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+)
 
 // Kind is a kind of reader. The values appear in the gRPC API, the CLI and the metrics, and never change.
 type Kind string
@@ -108,3 +113,11 @@ func (k Kind) Family() Kind { return kinds[k].family }
 
 // Supports reports whether the ACLs cover an action on this kind. A source must refuse all other actions.
 func (k Kind) Supports(a Action) bool { return kinds[k].actions[a] != nil }
+
+// CountsAcks reports whether Reader.Rates has the acknowledgements of this kind.
+func (k Kind) CountsAcks() bool {
+	return slices.Contains([]Kind{Queue, Subscription, PulsarSubscription, PulsarReader}, k.Family())
+}
+
+// Kinds returns all kinds, in order.
+func Kinds() []Kind { return slices.Sorted(maps.Keys(kinds)) }

@@ -9,12 +9,21 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
-// Operations is what the broker implements behind its interceptors. Both need feature.Readers.
+// Operations is what the broker implements behind its interceptors. All but DescribeInputs need
+// feature.Readers.
 type Operations interface {
 	// ListReaders sorts by kind and name. It succeeds even if sources fail: see List.Unavailable.
 	ListReaders(context.Context, ListRequest) (List, error)
 	// AlterReader returns the moves of a reset. The error has api.CodeUnknownGroup if there is no such reader.
 	AlterReader(context.Context, AlterRequest) (Altered, error)
+	// ReaderHistory returns the points that the brokers have of a reader, and makes them sample it for the next hour. It
+	// returns no points for a reader that has never existed.
+	ReaderHistory(context.Context, HistoryRequest) (History, error)
+	// FindReaders lists the selected queues and subscriptions with the ListMax largest backlogs, and as many Kinesis
+	// consumers and MQTT sessions, in no order. Find adds the consumer groups.
+	FindReaders(context.Context, FindRequest) (Directory, error)
+	// DescribeInputs reads only the local metadata.
+	DescribeInputs(context.Context, InputsRequest) (Inputs, error)
 }
 
 // The permissions of each kind are in kinds.go.
@@ -74,7 +83,10 @@ func (r *AlterRequest) Translate(t *tenancy.Translator) {
 
 // Translate implements tenancy.Translatable.
 func (l *List) Translate(t *tenancy.Translator) {
-	tenancy.TranslateEach(t, &l.Readers, func(r *Reader) { r.Kind.translateName(t, &r.Name) })
+	tenancy.TranslateEach(t, &l.Readers, func(r *Reader) {
+		r.Kind.translateName(t, &r.Name)
+		t.Reference(&r.DeadLetter)
+	})
 	tenancy.TranslateEach(t, &l.Unavailable, func(u *Unavailable) { t.Err(&u.Err) })
 }
 
@@ -97,10 +109,21 @@ func (p permission) resource(topic, reader string) string {
 
 func hideReaders(g ops.Guard) {
 	list, topic := g.Result.(*List), g.Arg.(*ListRequest).Topic
-	list.Readers = slices.DeleteFunc(list.Readers, func(r Reader) bool {
-		see := kinds[r.Kind].see
-		return see.on == api.ResourceCluster && g.Foreign(topic) || !g.May(see.op, see.on, see.resource(topic, r.Name))
-	})
+	list.Readers = slices.DeleteFunc(list.Readers, func(r Reader) bool { return !r.Kind.visible(g, topic, r.Name) })
+	for i := range list.Readers {
+		if r := &list.Readers[i]; r.DeadLetter != "" && !g.May(api.OpDescribe, api.ResourceTopic, r.DeadLetter) {
+			r.DeadLetter = ""
+		}
+	}
+}
+
+// visible reports whether a caller who may describe a topic may see one of its readers.
+func (k Kind) visible(g ops.Guard, topic, name string) bool {
+	see := kinds[k].see
+	if see.on == api.ResourceCluster && g.Foreign(topic) {
+		return false
+	}
+	return g.May(see.op, see.on, see.resource(topic, name))
 }
 
 // checkAlter goes by the kind that the request states. The implementation makes sure that the reader has that kind.

@@ -35,6 +35,8 @@ type Reader struct {
 	// the reader's own term for that, such as "Key_Shared subscription".
 	OrderedAs string
 	Paused    bool
+	// DeadLetter is the topic to which the settings of a queue or subscription send its dead letters, if any.
+	DeadLetter string
 
 	// Each of these figures may be Unknown. Backlog counts the unacknowledged messages, including those InFlight. AgeMs
 	// is how long the oldest of them has been in the log.

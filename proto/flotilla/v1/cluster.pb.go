@@ -861,11 +861,13 @@ type StatusResponse struct {
 	ClusterId    string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	ControllerId int32                  `protobuf:"varint,2,opt,name=controller_id,json=controllerId,proto3" json:"controller_id,omitempty"`
 	// The broker that answered.
-	BrokerId   int32           `protobuf:"varint,3,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
-	Version    string          `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
-	Brokers    []*BrokerStatus `protobuf:"bytes,5,rep,name=brokers,proto3" json:"brokers,omitempty"`
-	Topics     int32           `protobuf:"varint,6,opt,name=topics,proto3" json:"topics,omitempty"`
-	Partitions int32           `protobuf:"varint,7,opt,name=partitions,proto3" json:"partitions,omitempty"`
+	BrokerId int32           `protobuf:"varint,3,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
+	Version  string          `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
+	Brokers  []*BrokerStatus `protobuf:"bytes,5,rep,name=brokers,proto3" json:"brokers,omitempty"`
+	// The topics and their partitions, with queues and dead-letter queues, and without internal topics. Brokers below
+	// feature level 10 count the internal ones too.
+	Topics     int32 `protobuf:"varint,6,opt,name=topics,proto3" json:"topics,omitempty"`
+	Partitions int32 `protobuf:"varint,7,opt,name=partitions,proto3" json:"partitions,omitempty"`
 	// Empty when all is well.
 	Problems []*PartitionProblem `protobuf:"bytes,8,rep,name=problems,proto3" json:"problems,omitempty"`
 	// What the brokers may write for one another: a number that rises when all of them support the next one.
@@ -873,9 +875,11 @@ type StatusResponse struct {
 	// Brokers that do not support the next feature level, where others do.
 	FeatureLevelHeldBy []int32 `protobuf:"varint,10,rep,packed,name=feature_level_held_by,json=featureLevelHeldBy,proto3" json:"feature_level_held_by,omitempty"`
 	// Conditions that need attention but do not affect health, such as a paused push subscription.
-	Warnings      []string `protobuf:"bytes,11,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Warnings []string `protobuf:"bytes,11,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// The topics in which the brokers keep their own state.
+	InternalTopics int32 `protobuf:"varint,12,opt,name=internal_topics,json=internalTopics,proto3" json:"internal_topics,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -983,6 +987,13 @@ func (x *StatusResponse) GetWarnings() []string {
 		return x.Warnings
 	}
 	return nil
+}
+
+func (x *StatusResponse) GetInternalTopics() int32 {
+	if x != nil {
+		return x.InternalTopics
+	}
+	return 0
 }
 
 type DecommissionRequest struct {
@@ -2358,7 +2369,7 @@ const file_flotilla_v1_cluster_proto_rawDesc = "" +
 	"\x10PartitionProblem\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x18\n" +
-	"\aproblem\x18\x03 \x01(\tR\aproblem\"\xa7\x03\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\"\xd0\x03\n" +
 	"\x0eStatusResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12#\n" +
@@ -2374,7 +2385,8 @@ const file_flotilla_v1_cluster_proto_rawDesc = "" +
 	"\rfeature_level\x18\t \x01(\x05R\ffeatureLevel\x121\n" +
 	"\x15feature_level_held_by\x18\n" +
 	" \x03(\x05R\x12featureLevelHeldBy\x12\x1a\n" +
-	"\bwarnings\x18\v \x03(\tR\bwarnings\"K\n" +
+	"\bwarnings\x18\v \x03(\tR\bwarnings\x12'\n" +
+	"\x0finternal_topics\x18\f \x01(\x05R\x0einternalTopics\"K\n" +
 	"\x13DecommissionRequest\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"@\n" +

@@ -25,7 +25,10 @@ type ListReadersRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Topic string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
 	// If not empty, selects the readers with this name.
-	Name          string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// If set while topic is empty, searches the readers of all topics that the caller may describe. The result begins
+	// with the largest backlog, and has only the topic, kind and name of each reader, and an upper bound of its backlog.
+	Search        *ReaderSearch `protobuf:"bytes,3,opt,name=search,proto3" json:"search,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -74,6 +77,67 @@ func (x *ListReadersRequest) GetName() string {
 	return ""
 }
 
+func (x *ListReadersRequest) GetSearch() *ReaderSearch {
+	if x != nil {
+		return x.Search
+	}
+	return nil
+}
+
+type ReaderSearch struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// If not empty, a part of the name of the reader or of its topic, in any case.
+	Text string `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	// If not empty, the only kind to list.
+	Kind          string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReaderSearch) Reset() {
+	*x = ReaderSearch{}
+	mi := &file_flotilla_v1_readers_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReaderSearch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReaderSearch) ProtoMessage() {}
+
+func (x *ReaderSearch) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_readers_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReaderSearch.ProtoReflect.Descriptor instead.
+func (*ReaderSearch) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ReaderSearch) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *ReaderSearch) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
 type ListReadersResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Sorted by kind and name.
@@ -81,14 +145,16 @@ type ListReadersResponse struct {
 	// The kinds whose readers, or some of whose figures, are missing.
 	Unavailable []*UnavailableReaders `protobuf:"bytes,2,rep,name=unavailable,proto3" json:"unavailable,omitempty"`
 	// How many readers were left out because a source has more than 2,000.
-	Omitted       int64 `protobuf:"varint,3,opt,name=omitted,proto3" json:"omitted,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Omitted int64 `protobuf:"varint,3,opt,name=omitted,proto3" json:"omitted,omitempty"`
+	// For a search, how many topics may have further readers that could not be listed.
+	IncompleteTopics int32 `protobuf:"varint,4,opt,name=incomplete_topics,json=incompleteTopics,proto3" json:"incomplete_topics,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ListReadersResponse) Reset() {
 	*x = ListReadersResponse{}
-	mi := &file_flotilla_v1_readers_proto_msgTypes[1]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -100,7 +166,7 @@ func (x *ListReadersResponse) String() string {
 func (*ListReadersResponse) ProtoMessage() {}
 
 func (x *ListReadersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_readers_proto_msgTypes[1]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -113,7 +179,7 @@ func (x *ListReadersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReadersResponse.ProtoReflect.Descriptor instead.
 func (*ListReadersResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{1}
+	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ListReadersResponse) GetReaders() []*Reader {
@@ -137,6 +203,13 @@ func (x *ListReadersResponse) GetOmitted() int64 {
 	return 0
 }
 
+func (x *ListReadersResponse) GetIncompleteTopics() int32 {
+	if x != nil {
+		return x.IncompleteTopics
+	}
+	return 0
+}
+
 // Reader describes one reader. A figure that is not set is unknown.
 type Reader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -154,16 +227,20 @@ type Reader struct {
 	// How long the oldest message of the backlog has been in the log.
 	OldestAgeMs *int64 `protobuf:"varint,6,opt,name=oldest_age_ms,json=oldestAgeMs,proto3,oneof" json:"oldest_age_ms,omitempty"`
 	// Messages that are delivered and not acknowledged.
-	InFlight      *int64 `protobuf:"varint,7,opt,name=in_flight,json=inFlight,proto3,oneof" json:"in_flight,omitempty"`
-	Clients       *int64 `protobuf:"varint,8,opt,name=clients,proto3,oneof" json:"clients,omitempty"`
-	Paused        bool   `protobuf:"varint,9,opt,name=paused,proto3" json:"paused,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	InFlight *int64 `protobuf:"varint,7,opt,name=in_flight,json=inFlight,proto3,oneof" json:"in_flight,omitempty"`
+	Clients  *int64 `protobuf:"varint,8,opt,name=clients,proto3,oneof" json:"clients,omitempty"`
+	Paused   bool   `protobuf:"varint,9,opt,name=paused,proto3" json:"paused,omitempty"`
+	// Set only by a search.
+	Topic string `protobuf:"bytes,10,opt,name=topic,proto3" json:"topic,omitempty"`
+	// The topic to which the settings of a queue or subscription send its dead letters, if the caller may describe it.
+	DeadLetterTopic string `protobuf:"bytes,11,opt,name=dead_letter_topic,json=deadLetterTopic,proto3" json:"dead_letter_topic,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Reader) Reset() {
 	*x = Reader{}
-	mi := &file_flotilla_v1_readers_proto_msgTypes[2]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -175,7 +252,7 @@ func (x *Reader) String() string {
 func (*Reader) ProtoMessage() {}
 
 func (x *Reader) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_readers_proto_msgTypes[2]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -188,7 +265,7 @@ func (x *Reader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reader.ProtoReflect.Descriptor instead.
 func (*Reader) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{2}
+	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Reader) GetKind() string {
@@ -254,6 +331,20 @@ func (x *Reader) GetPaused() bool {
 	return false
 }
 
+func (x *Reader) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *Reader) GetDeadLetterTopic() string {
+	if x != nil {
+		return x.DeadLetterTopic
+	}
+	return ""
+}
+
 type UnavailableReaders struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kinds         []string               `protobuf:"bytes,1,rep,name=kinds,proto3" json:"kinds,omitempty"`
@@ -264,7 +355,7 @@ type UnavailableReaders struct {
 
 func (x *UnavailableReaders) Reset() {
 	*x = UnavailableReaders{}
-	mi := &file_flotilla_v1_readers_proto_msgTypes[3]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -276,7 +367,7 @@ func (x *UnavailableReaders) String() string {
 func (*UnavailableReaders) ProtoMessage() {}
 
 func (x *UnavailableReaders) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_readers_proto_msgTypes[3]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -289,7 +380,7 @@ func (x *UnavailableReaders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnavailableReaders.ProtoReflect.Descriptor instead.
 func (*UnavailableReaders) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{3}
+	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *UnavailableReaders) GetKinds() []string {
@@ -325,7 +416,7 @@ type AlterReaderRequest struct {
 
 func (x *AlterReaderRequest) Reset() {
 	*x = AlterReaderRequest{}
-	mi := &file_flotilla_v1_readers_proto_msgTypes[4]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -337,7 +428,7 @@ func (x *AlterReaderRequest) String() string {
 func (*AlterReaderRequest) ProtoMessage() {}
 
 func (x *AlterReaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_readers_proto_msgTypes[4]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -350,7 +441,7 @@ func (x *AlterReaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReaderRequest.ProtoReflect.Descriptor instead.
 func (*AlterReaderRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{4}
+	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *AlterReaderRequest) GetTopic() string {
@@ -461,7 +552,7 @@ type ReaderReset struct {
 
 func (x *ReaderReset) Reset() {
 	*x = ReaderReset{}
-	mi := &file_flotilla_v1_readers_proto_msgTypes[5]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -473,7 +564,7 @@ func (x *ReaderReset) String() string {
 func (*ReaderReset) ProtoMessage() {}
 
 func (x *ReaderReset) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_readers_proto_msgTypes[5]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -486,7 +577,7 @@ func (x *ReaderReset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReaderReset.ProtoReflect.Descriptor instead.
 func (*ReaderReset) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{5}
+	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ReaderReset) GetTo() isReaderReset_To {
@@ -563,7 +654,7 @@ type AlterReaderResponse struct {
 
 func (x *AlterReaderResponse) Reset() {
 	*x = AlterReaderResponse{}
-	mi := &file_flotilla_v1_readers_proto_msgTypes[6]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -575,7 +666,7 @@ func (x *AlterReaderResponse) String() string {
 func (*AlterReaderResponse) ProtoMessage() {}
 
 func (x *AlterReaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_readers_proto_msgTypes[6]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -588,7 +679,7 @@ func (x *AlterReaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReaderResponse.ProtoReflect.Descriptor instead.
 func (*AlterReaderResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{6}
+	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AlterReaderResponse) GetMoves() []*ReaderMove {
@@ -610,7 +701,7 @@ type ReaderMove struct {
 
 func (x *ReaderMove) Reset() {
 	*x = ReaderMove{}
-	mi := &file_flotilla_v1_readers_proto_msgTypes[7]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -622,7 +713,7 @@ func (x *ReaderMove) String() string {
 func (*ReaderMove) ProtoMessage() {}
 
 func (x *ReaderMove) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_readers_proto_msgTypes[7]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -635,7 +726,7 @@ func (x *ReaderMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReaderMove.ProtoReflect.Descriptor instead.
 func (*ReaderMove) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{7}
+	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ReaderMove) GetPartition() int32 {
@@ -659,18 +750,164 @@ func (x *ReaderMove) GetToOffset() int64 {
 	return 0
 }
 
+type GetReaderHistoryRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Topic string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	// The kind and name that ListReaders returns.
+	Kind string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
+	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// How many of the newest points to return, up to 720.
+	Points        int32 `protobuf:"varint,4,opt,name=points,proto3" json:"points,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetReaderHistoryRequest) Reset() {
+	*x = GetReaderHistoryRequest{}
+	mi := &file_flotilla_v1_readers_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetReaderHistoryRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetReaderHistoryRequest) ProtoMessage() {}
+
+func (x *GetReaderHistoryRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_readers_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetReaderHistoryRequest.ProtoReflect.Descriptor instead.
+func (*GetReaderHistoryRequest) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *GetReaderHistoryRequest) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *GetReaderHistoryRequest) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *GetReaderHistoryRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *GetReaderHistoryRequest) GetPoints() int32 {
+	if x != nil {
+		return x.Points
+	}
+	return 0
+}
+
+// The series have the same length, and their newest point last. A point of -1 is unknown.
+type GetReaderHistoryResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The time between two points.
+	StepMs      int64   `protobuf:"varint,1,opt,name=step_ms,json=stepMs,proto3" json:"step_ms,omitempty"`
+	Backlog     []int64 `protobuf:"varint,2,rep,packed,name=backlog,proto3" json:"backlog,omitempty"`
+	OldestAgeMs []int64 `protobuf:"varint,3,rep,packed,name=oldest_age_ms,json=oldestAgeMs,proto3" json:"oldest_age_ms,omitempty"`
+	// For a consumer group, the records that it commits.
+	AcksPerSecond []int64 `protobuf:"varint,4,rep,packed,name=acks_per_second,json=acksPerSecond,proto3" json:"acks_per_second,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetReaderHistoryResponse) Reset() {
+	*x = GetReaderHistoryResponse{}
+	mi := &file_flotilla_v1_readers_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetReaderHistoryResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetReaderHistoryResponse) ProtoMessage() {}
+
+func (x *GetReaderHistoryResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_readers_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetReaderHistoryResponse.ProtoReflect.Descriptor instead.
+func (*GetReaderHistoryResponse) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *GetReaderHistoryResponse) GetStepMs() int64 {
+	if x != nil {
+		return x.StepMs
+	}
+	return 0
+}
+
+func (x *GetReaderHistoryResponse) GetBacklog() []int64 {
+	if x != nil {
+		return x.Backlog
+	}
+	return nil
+}
+
+func (x *GetReaderHistoryResponse) GetOldestAgeMs() []int64 {
+	if x != nil {
+		return x.OldestAgeMs
+	}
+	return nil
+}
+
+func (x *GetReaderHistoryResponse) GetAcksPerSecond() []int64 {
+	if x != nil {
+		return x.AcksPerSecond
+	}
+	return nil
+}
+
 var File_flotilla_v1_readers_proto protoreflect.FileDescriptor
 
 const file_flotilla_v1_readers_proto_rawDesc = "" +
 	"\n" +
-	"\x19flotilla/v1/readers.proto\x12\vflotilla.v1\">\n" +
+	"\x19flotilla/v1/readers.proto\x12\vflotilla.v1\"q\n" +
 	"\x12ListReadersRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\"\xa1\x01\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x121\n" +
+	"\x06search\x18\x03 \x01(\v2\x19.flotilla.v1.ReaderSearchR\x06search\"6\n" +
+	"\fReaderSearch\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\x12\x12\n" +
+	"\x04kind\x18\x02 \x01(\tR\x04kind\"\xce\x01\n" +
 	"\x13ListReadersResponse\x12-\n" +
 	"\areaders\x18\x01 \x03(\v2\x13.flotilla.v1.ReaderR\areaders\x12A\n" +
 	"\vunavailable\x18\x02 \x03(\v2\x1f.flotilla.v1.UnavailableReadersR\vunavailable\x12\x18\n" +
-	"\aomitted\x18\x03 \x01(\x03R\aomitted\"\xbf\x02\n" +
+	"\aomitted\x18\x03 \x01(\x03R\aomitted\x12+\n" +
+	"\x11incomplete_topics\x18\x04 \x01(\x05R\x10incompleteTopics\"\x81\x03\n" +
 	"\x06Reader\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
@@ -680,7 +917,10 @@ const file_flotilla_v1_readers_proto_rawDesc = "" +
 	"\roldest_age_ms\x18\x06 \x01(\x03H\x01R\voldestAgeMs\x88\x01\x01\x12 \n" +
 	"\tin_flight\x18\a \x01(\x03H\x02R\binFlight\x88\x01\x01\x12\x1d\n" +
 	"\aclients\x18\b \x01(\x03H\x03R\aclients\x88\x01\x01\x12\x16\n" +
-	"\x06paused\x18\t \x01(\bR\x06pausedB\n" +
+	"\x06paused\x18\t \x01(\bR\x06paused\x12\x14\n" +
+	"\x05topic\x18\n" +
+	" \x01(\tR\x05topic\x12*\n" +
+	"\x11dead_letter_topic\x18\v \x01(\tR\x0fdeadLetterTopicB\n" +
 	"\n" +
 	"\b_backlogB\x10\n" +
 	"\x0e_oldest_age_msB\f\n" +
@@ -713,10 +953,21 @@ const file_flotilla_v1_readers_proto_rawDesc = "" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x1f\n" +
 	"\vfrom_offset\x18\x02 \x01(\x03R\n" +
 	"fromOffset\x12\x1b\n" +
-	"\tto_offset\x18\x03 \x01(\x03R\btoOffset2\xad\x01\n" +
+	"\tto_offset\x18\x03 \x01(\x03R\btoOffset\"o\n" +
+	"\x17GetReaderHistoryRequest\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x12\n" +
+	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x16\n" +
+	"\x06points\x18\x04 \x01(\x05R\x06points\"\x99\x01\n" +
+	"\x18GetReaderHistoryResponse\x12\x17\n" +
+	"\astep_ms\x18\x01 \x01(\x03R\x06stepMs\x12\x18\n" +
+	"\abacklog\x18\x02 \x03(\x03R\abacklog\x12\"\n" +
+	"\roldest_age_ms\x18\x03 \x03(\x03R\voldestAgeMs\x12&\n" +
+	"\x0facks_per_second\x18\x04 \x03(\x03R\racksPerSecond2\x8e\x02\n" +
 	"\aReaders\x12P\n" +
 	"\vListReaders\x12\x1f.flotilla.v1.ListReadersRequest\x1a .flotilla.v1.ListReadersResponse\x12P\n" +
-	"\vAlterReader\x12\x1f.flotilla.v1.AlterReaderRequest\x1a .flotilla.v1.AlterReaderResponseB?Z=github.com/flotilla-log/flotilla/proto/flotilla/v1;flotillav1b\x06proto3"
+	"\vAlterReader\x12\x1f.flotilla.v1.AlterReaderRequest\x1a .flotilla.v1.AlterReaderResponse\x12_\n" +
+	"\x10GetReaderHistory\x12$.flotilla.v1.GetReaderHistoryRequest\x1a%.flotilla.v1.GetReaderHistoryResponseB?Z=github.com/flotilla-log/flotilla/proto/flotilla/v1;flotillav1b\x06proto3"
 
 var (
 	file_flotilla_v1_readers_proto_rawDescOnce sync.Once
@@ -730,31 +981,37 @@ func file_flotilla_v1_readers_proto_rawDescGZIP() []byte {
 	return file_flotilla_v1_readers_proto_rawDescData
 }
 
-var file_flotilla_v1_readers_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_flotilla_v1_readers_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_flotilla_v1_readers_proto_goTypes = []any{
-	(*ListReadersRequest)(nil),  // 0: flotilla.v1.ListReadersRequest
-	(*ListReadersResponse)(nil), // 1: flotilla.v1.ListReadersResponse
-	(*Reader)(nil),              // 2: flotilla.v1.Reader
-	(*UnavailableReaders)(nil),  // 3: flotilla.v1.UnavailableReaders
-	(*AlterReaderRequest)(nil),  // 4: flotilla.v1.AlterReaderRequest
-	(*ReaderReset)(nil),         // 5: flotilla.v1.ReaderReset
-	(*AlterReaderResponse)(nil), // 6: flotilla.v1.AlterReaderResponse
-	(*ReaderMove)(nil),          // 7: flotilla.v1.ReaderMove
+	(*ListReadersRequest)(nil),       // 0: flotilla.v1.ListReadersRequest
+	(*ReaderSearch)(nil),             // 1: flotilla.v1.ReaderSearch
+	(*ListReadersResponse)(nil),      // 2: flotilla.v1.ListReadersResponse
+	(*Reader)(nil),                   // 3: flotilla.v1.Reader
+	(*UnavailableReaders)(nil),       // 4: flotilla.v1.UnavailableReaders
+	(*AlterReaderRequest)(nil),       // 5: flotilla.v1.AlterReaderRequest
+	(*ReaderReset)(nil),              // 6: flotilla.v1.ReaderReset
+	(*AlterReaderResponse)(nil),      // 7: flotilla.v1.AlterReaderResponse
+	(*ReaderMove)(nil),               // 8: flotilla.v1.ReaderMove
+	(*GetReaderHistoryRequest)(nil),  // 9: flotilla.v1.GetReaderHistoryRequest
+	(*GetReaderHistoryResponse)(nil), // 10: flotilla.v1.GetReaderHistoryResponse
 }
 var file_flotilla_v1_readers_proto_depIdxs = []int32{
-	2, // 0: flotilla.v1.ListReadersResponse.readers:type_name -> flotilla.v1.Reader
-	3, // 1: flotilla.v1.ListReadersResponse.unavailable:type_name -> flotilla.v1.UnavailableReaders
-	5, // 2: flotilla.v1.AlterReaderRequest.reset_to:type_name -> flotilla.v1.ReaderReset
-	7, // 3: flotilla.v1.AlterReaderResponse.moves:type_name -> flotilla.v1.ReaderMove
-	0, // 4: flotilla.v1.Readers.ListReaders:input_type -> flotilla.v1.ListReadersRequest
-	4, // 5: flotilla.v1.Readers.AlterReader:input_type -> flotilla.v1.AlterReaderRequest
-	1, // 6: flotilla.v1.Readers.ListReaders:output_type -> flotilla.v1.ListReadersResponse
-	6, // 7: flotilla.v1.Readers.AlterReader:output_type -> flotilla.v1.AlterReaderResponse
-	6, // [6:8] is the sub-list for method output_type
-	4, // [4:6] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	1,  // 0: flotilla.v1.ListReadersRequest.search:type_name -> flotilla.v1.ReaderSearch
+	3,  // 1: flotilla.v1.ListReadersResponse.readers:type_name -> flotilla.v1.Reader
+	4,  // 2: flotilla.v1.ListReadersResponse.unavailable:type_name -> flotilla.v1.UnavailableReaders
+	6,  // 3: flotilla.v1.AlterReaderRequest.reset_to:type_name -> flotilla.v1.ReaderReset
+	8,  // 4: flotilla.v1.AlterReaderResponse.moves:type_name -> flotilla.v1.ReaderMove
+	0,  // 5: flotilla.v1.Readers.ListReaders:input_type -> flotilla.v1.ListReadersRequest
+	5,  // 6: flotilla.v1.Readers.AlterReader:input_type -> flotilla.v1.AlterReaderRequest
+	9,  // 7: flotilla.v1.Readers.GetReaderHistory:input_type -> flotilla.v1.GetReaderHistoryRequest
+	2,  // 8: flotilla.v1.Readers.ListReaders:output_type -> flotilla.v1.ListReadersResponse
+	7,  // 9: flotilla.v1.Readers.AlterReader:output_type -> flotilla.v1.AlterReaderResponse
+	10, // 10: flotilla.v1.Readers.GetReaderHistory:output_type -> flotilla.v1.GetReaderHistoryResponse
+	8,  // [8:11] is the sub-list for method output_type
+	5,  // [5:8] is the sub-list for method input_type
+	5,  // [5:5] is the sub-list for extension type_name
+	5,  // [5:5] is the sub-list for extension extendee
+	0,  // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_flotilla_v1_readers_proto_init() }
@@ -762,14 +1019,14 @@ func file_flotilla_v1_readers_proto_init() {
 	if File_flotilla_v1_readers_proto != nil {
 		return
 	}
-	file_flotilla_v1_readers_proto_msgTypes[2].OneofWrappers = []any{}
-	file_flotilla_v1_readers_proto_msgTypes[4].OneofWrappers = []any{
+	file_flotilla_v1_readers_proto_msgTypes[3].OneofWrappers = []any{}
+	file_flotilla_v1_readers_proto_msgTypes[5].OneofWrappers = []any{
 		(*AlterReaderRequest_ResetTo)(nil),
 		(*AlterReaderRequest_Pause)(nil),
 		(*AlterReaderRequest_Resume)(nil),
 		(*AlterReaderRequest_Delete)(nil),
 	}
-	file_flotilla_v1_readers_proto_msgTypes[5].OneofWrappers = []any{
+	file_flotilla_v1_readers_proto_msgTypes[6].OneofWrappers = []any{
 		(*ReaderReset_Earliest)(nil),
 		(*ReaderReset_Latest)(nil),
 		(*ReaderReset_TimestampMs)(nil),
@@ -780,7 +1037,7 @@ func file_flotilla_v1_readers_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_flotilla_v1_readers_proto_rawDesc), len(file_flotilla_v1_readers_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -19,8 +19,9 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Readers_ListReaders_FullMethodName = "/flotilla.v1.Readers/ListReaders"
-	Readers_AlterReader_FullMethodName = "/flotilla.v1.Readers/AlterReader"
+	Readers_ListReaders_FullMethodName      = "/flotilla.v1.Readers/ListReaders"
+	Readers_AlterReader_FullMethodName      = "/flotilla.v1.Readers/AlterReader"
+	Readers_GetReaderHistory_FullMethodName = "/flotilla.v1.Readers/GetReaderHistory"
 )
 
 // ReadersClient is the client API for Readers service.
@@ -38,6 +39,10 @@ type ReadersClient interface {
 	// UNKNOWN_GROUP: the topic has no such reader. POLICY_VIOLATION: its kind does not support the action, and the
 	// message says why. GROUP_NOT_EMPTY: its clients must disconnect first.
 	AlterReader(ctx context.Context, in *AlterReaderRequest, opts ...grpc.CallOption) (*AlterReaderResponse, error)
+	// GetReaderHistory returns up to an hour of a reader's figures. It needs the permissions that show the reader in
+	// ListReaders. The brokers always sample the readers with the largest backlogs, and any other for an hour after this
+	// call. A reader without samples has no points.
+	GetReaderHistory(ctx context.Context, in *GetReaderHistoryRequest, opts ...grpc.CallOption) (*GetReaderHistoryResponse, error)
 }
 
 type readersClient struct {
@@ -68,6 +73,16 @@ func (c *readersClient) AlterReader(ctx context.Context, in *AlterReaderRequest,
 	return out, nil
 }
 
+func (c *readersClient) GetReaderHistory(ctx context.Context, in *GetReaderHistoryRequest, opts ...grpc.CallOption) (*GetReaderHistoryResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetReaderHistoryResponse)
+	err := c.cc.Invoke(ctx, Readers_GetReaderHistory_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // ReadersServer is the server API for Readers service.
 // All implementations must embed UnimplementedReadersServer
 // for forward compatibility.
@@ -83,6 +98,10 @@ type ReadersServer interface {
 	// UNKNOWN_GROUP: the topic has no such reader. POLICY_VIOLATION: its kind does not support the action, and the
 	// message says why. GROUP_NOT_EMPTY: its clients must disconnect first.
 	AlterReader(context.Context, *AlterReaderRequest) (*AlterReaderResponse, error)
+	// GetReaderHistory returns up to an hour of a reader's figures. It needs the permissions that show the reader in
+	// ListReaders. The brokers always sample the readers with the largest backlogs, and any other for an hour after this
+	// call. A reader without samples has no points.
+	GetReaderHistory(context.Context, *GetReaderHistoryRequest) (*GetReaderHistoryResponse, error)
 	mustEmbedUnimplementedReadersServer()
 }
 
@@ -98,6 +117,9 @@ func (UnimplementedReadersServer) ListReaders(context.Context, *ListReadersReque
 }
 func (UnimplementedReadersServer) AlterReader(context.Context, *AlterReaderRequest) (*AlterReaderResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method AlterReader not implemented")
+}
+func (UnimplementedReadersServer) GetReaderHistory(context.Context, *GetReaderHistoryRequest) (*GetReaderHistoryResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetReaderHistory not implemented")
 }
 func (UnimplementedReadersServer) mustEmbedUnimplementedReadersServer() {}
 func (UnimplementedReadersServer) testEmbeddedByValue()                 {}
@@ -156,6 +178,24 @@ func _Readers_AlterReader_Handler(srv interface{}, ctx context.Context, dec func
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Readers_GetReaderHistory_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetReaderHistoryRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ReadersServer).GetReaderHistory(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Readers_GetReaderHistory_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ReadersServer).GetReaderHistory(ctx, req.(*GetReaderHistoryRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Readers_ServiceDesc is the grpc.ServiceDesc for Readers service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -170,6 +210,10 @@ var Readers_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "AlterReader",
 			Handler:    _Readers_AlterReader_Handler,
+		},
+		{
+			MethodName: "GetReaderHistory",
+			Handler:    _Readers_GetReaderHistory_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

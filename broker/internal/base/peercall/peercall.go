@@ -202,6 +202,7 @@ const (
 	ReadersEstimate = 0x0C40
 	ReadersMeasure  = 0x0C41
 	ReadersMQTT     = 0x0C42
+	ReadersHistory  = 0x0C4F
 )
 
 // Recovery from a lost quorum.
@@ -345,6 +346,7 @@ var names = map[uint16]string{
 	MQTTDescribe:          "mqtt.describe",
 	ReadersEstimate:       "readers.estimate",
 	ReadersMeasure:        "readers.measure",
+	ReadersHistory:        "readers.history",
 	MQTTStoredSubscriber:  "mqtt.stored-subscriber",
 	MQTTExport:            "mqtt.export",
 	MQTTImport:            "mqtt.import",

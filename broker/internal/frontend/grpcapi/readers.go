@@ -12,6 +12,9 @@ import (
 type readersService struct{ pb.UnimplementedReadersServer }
 
 func (readersService) ListReaders(ctx context.Context, req *pb.ListReadersRequest) (*pb.ListReadersResponse, error) {
+	if req.GetTopic() == "" && req.GetSearch() != nil {
+		return searchReaders(ctx, req.GetSearch())
+	}
 	list, err := readers.Of(ctx, brokerOf(ctx), readers.ListRequest{Topic: req.GetTopic(), Name: req.GetName()})
 	if err != nil {
 		return nil, toStatus(err)
@@ -20,7 +23,8 @@ func (readersService) ListReaders(ctx context.Context, req *pb.ListReadersReques
 	for _, r := range list.Readers {
 		resp.Readers = append(resp.Readers, &pb.Reader{Kind: string(r.Kind), Name: strings.ToValidUTF8(r.Name, "\uFFFD"),
 			Protocol: r.Protocol, Durable: r.Durable, Paused: r.Paused, Backlog: ifKnown(r.Backlog),
-			OldestAgeMs: ifKnown(r.AgeMs), InFlight: ifKnown(r.InFlight), Clients: ifKnown(r.Clients)})
+			OldestAgeMs: ifKnown(r.AgeMs), InFlight: ifKnown(r.InFlight), Clients: ifKnown(r.Clients),
+			DeadLetterTopic: r.DeadLetter})
 	}
 	for _, u := range list.Unavailable {
 		out := &pb.UnavailableReaders{Reason: strings.ToValidUTF8(u.Err.Error(), "\uFFFD")}
@@ -30,6 +34,32 @@ func (readersService) ListReaders(ctx context.Context, req *pb.ListReadersReques
 		resp.Unavailable = append(resp.Unavailable, out)
 	}
 	return resp, nil
+}
+
+func searchReaders(ctx context.Context, search *pb.ReaderSearch) (*pb.ListReadersResponse, error) {
+	filter := readers.Filter{Text: search.GetText(), Kind: readers.Kind(search.GetKind())}
+	d, err := readers.Find(ctx, brokerOf(ctx), filter)
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	resp := &pb.ListReadersResponse{Omitted: d.Omitted, IncompleteTopics: int32(d.Incomplete)}
+	for _, e := range d.Entries {
+		resp.Readers = append(resp.Readers, &pb.Reader{Topic: e.Topic, Kind: string(e.Kind),
+			Name: strings.ToValidUTF8(e.Name, "\uFFFD"), Backlog: ifKnown(e.Backlog)})
+	}
+	return resp, nil
+}
+
+func (readersService) GetReaderHistory(
+	ctx context.Context, req *pb.GetReaderHistoryRequest,
+) (*pb.GetReaderHistoryResponse, error) {
+	h, err := readers.HistoryOf(ctx, brokerOf(ctx), readers.HistoryRequest{Topic: req.GetTopic(),
+		Kind: readers.Kind(req.GetKind()), Name: req.GetName(), Points: int(req.GetPoints())})
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	return &pb.GetReaderHistoryResponse{StepMs: api.HistoryStep.Milliseconds(), Backlog: h.Backlog, OldestAgeMs: h.AgeMs,
+		AcksPerSecond: h.AcksPerSecond}, nil
 }
 
 func ifKnown(figure int64) *int64 {

@@ -8,7 +8,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/internal/readers"
-	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
 	"github.com/flotilla-log/flotilla/broker/wake"
@@ -24,19 +23,50 @@ const (
 )
 
 // gauges has the backlogs of the topics whose partition 0 this broker leads, so that the cluster has one series for
-// each reader. A scrape only reads the last survey. Surveys begin with the first scrape, on the goroutine of run.
+// each reader. Scrapes and the history only read the last survey. Surveys run on the goroutine of run.
 type gauges struct {
-	survey *survey
-	router module.DeadLetterRouter
-	wanted chan struct{} // gets a value with each scrape
-	last   atomic.Pointer[metrics.Backlogs]
+	survey  *survey
+	router  module.DeadLetterRouter
+	metrics *metrics.Set
+	wanted  chan struct{} // a value starts the first survey early
+	last    atomic.Pointer[surveyed]
 
 	routed map[string]bool // the last result of router; only run uses it
+}
+
+// surveyed is the result of one survey.
+type surveyed struct {
+	metrics.Backlogs
+	samples map[metrics.ReaderKey]metrics.ReaderSample
+}
+
+// samples returns a copy of the last samples, without the topics that another broker has taken over since.
+func (g *gauges) samples() map[metrics.ReaderKey]metrics.ReaderSample {
+	out := map[metrics.ReaderKey]metrics.ReaderSample{}
+	if last := g.last.Load(); last != nil {
+		for key, sample := range last.samples {
+			if g.reportsOn(key.Topic) {
+				out[key] = sample
+			}
+		}
+	}
+	return out
+}
+
+// covers reports whether the last survey has all figures of a reader.
+func (g *gauges) covers(key metrics.ReaderKey) bool {
+	last := g.last.Load()
+	if last == nil {
+		return false
+	}
+	sample, ok := last.samples[key]
+	return ok && sample.AcksPerSecond >= 0
 }
 
 // look leaves out the topics that another broker has taken over since the survey.
 func (g *gauges) look() (out metrics.Backlogs) {
 	wake.Up(g.wanted)
+	out.Histories = g.metrics.ReaderHistories()
 	last := g.last.Load()
 	if last == nil {
 		return out
@@ -63,6 +93,7 @@ func (g *gauges) reportsOn(topic string) bool {
 func (g *gauges) run(ctx context.Context) {
 	select {
 	case <-g.wanted:
+	case <-time.After(pauseMin):
 	case <-ctx.Done():
 	}
 	for ctx.Err() == nil {
@@ -73,8 +104,8 @@ func (g *gauges) run(ctx context.Context) {
 }
 
 // measure leaves out a topic while one of its partitions has no leader, because a partial sum would look like progress.
-func (g *gauges) measure(ctx context.Context) *metrics.Backlogs {
-	s, out := g.survey.route.Metadata.Latest(), &metrics.Backlogs{}
+func (g *gauges) measure(ctx context.Context) *surveyed {
+	s, out := g.survey.route.Metadata.Latest(), &surveyed{samples: map[metrics.ReaderKey]metrics.ReaderSample{}}
 	var topics []*metadata.Topic
 	for name, t := range s.AllTopics() {
 		if t.Kind == metadata.KindData && !t.Internal && g.reportsOn(name) {
@@ -90,9 +121,14 @@ func (g *gauges) measure(ctx context.Context) *metrics.Backlogs {
 		g.findDeadLetterRoutes(ctx)
 	}
 	for r, m := range g.survey.measure(ctx, topics, refs, false).measures {
-		kind, name := g.labels(s, r)
-		out.Readers = append(out.Readers,
-			metrics.Backlog{Topic: r.Topic, Kind: kind, Reader: name, Messages: m.Backlog, AgeMs: m.AgeMs})
+		kind, name := r.identify(s)
+		out.Readers = append(out.Readers, metrics.Backlog{Topic: r.Topic, Kind: g.label(s, r.Topic, kind), Reader: name,
+			Messages: m.Backlog, AgeMs: m.AgeMs})
+		sample := sampleOf(kind, m.Backlog, m.AgeMs, m.Rates)
+		if r.Cursor { // only Pulsar's own list has the rates of a cursor
+			sample.AcksPerSecond = readers.Unknown
+		}
+		out.samples[keyOf(r.Topic, kind, name)] = sample
 	}
 	return out
 }
@@ -106,14 +142,10 @@ func (g *gauges) findDeadLetterRoutes(ctx context.Context) {
 	}
 }
 
-func (g *gauges) labels(s *metadata.State, r ref) (kind, name string) {
-	switch {
-	case r.Cursor:
-		return string(readers.PulsarSubscription), tenancy.Of(r.Topic).Prefix() + r.Name
-	case r.Name != "":
-		return string(subscriptionKind(s, s.Topic(r.Topic), r.Name)), r.Name
-	case g.routed[r.Topic] || s.MayGetDeadLetters(r.Topic):
-		return deadLetterQueue, r.Topic
+// label returns the value of the label kind.
+func (g *gauges) label(s *metadata.State, topic string, kind readers.Kind) string {
+	if kind == readers.Queue && (g.routed[topic] || s.MayGetDeadLetters(topic)) {
+		return deadLetterQueue
 	}
-	return string(readers.Queue), r.Topic
+	return string(kind)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/readers"
+	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -40,13 +41,21 @@ func (s *survey) ledHere(sh *share) (list []led, ok bool) {
 }
 
 func (s *survey) onEstimate(ctx context.Context, q question) (a answer, _ error) {
+	// cutoff is the last measure that a full list has kept. Most of 100,000 readers rank after it, and need no sorting.
+	var cutoff *measure
 	for i := range q.Topics {
-		backlogs, ok := s.estimateHere(ctx, &q.Topics[i], q.Cursors)
+		backlogs, ok := s.estimateHere(ctx, &q.Topics[i], &q)
 		a.Topics = append(a.Topics, outcome{q.Topics[i].Topic, !ok, int64(len(backlogs))})
 		for r, backlog := range backlogs {
-			a.Measures = append(a.Measures, measure{ref: r, Backlog: backlog})
-			if len(a.Measures) == 4*readers.ListMax {
+			m := measure{ref: r, Backlog: backlog}
+			if cutoff != nil && byRank(&m, cutoff) > 0 {
+				continue
+			}
+			a.Measures = append(a.Measures, m)
+			if len(a.Measures) == 2*readers.ListMax {
 				a.Measures = keepLargest(a.Measures)
+				last := a.Measures[readers.ListMax-1]
+				cutoff = &last
 			}
 		}
 	}
@@ -54,7 +63,7 @@ func (s *survey) onEstimate(ctx context.Context, q question) (a answer, _ error)
 	return a, ctx.Err()
 }
 
-func (s *survey) estimateHere(ctx context.Context, sh *share, cursors bool) (_ map[ref]int64, ok bool) {
+func (s *survey) estimateHere(ctx context.Context, sh *share, q *question) (_ map[ref]int64, ok bool) {
 	state := s.route.Metadata.Latest()
 	t := state.Topic(sh.Topic)
 	partitions, ok := s.ledHere(sh)
@@ -65,7 +74,7 @@ func (s *survey) estimateHere(ctx context.Context, sh *share, cursors bool) (_ m
 	for _, p := range partitions {
 		offsets := p.log.Offsets()
 		p.queue.Estimate(offsets, func(name string, backlog int64) { backlogs[ref{t.Name, name, false}] += backlog })
-		if cursors {
+		if q.Cursors {
 			s.cursors.EachCursor(p.queue, offsets, func(name string, backlog int64, _ record.Offset) {
 				backlogs[ref{t.Name, name, true}] += backlog
 			})
@@ -91,11 +100,20 @@ func (s *survey) estimateHere(ctx context.Context, sh *share, cursors bool) (_ m
 		notBegun(name)
 	}
 	for r := range backlogs {
-		if !r.Cursor && r.Name != "" && !reads(state, r.Name) {
+		if !r.selected(state, q.Filter) || !r.Cursor && r.Name != "" && !reads(state, r.Name) {
 			delete(backlogs, r)
 		}
 	}
 	return backlogs, true
+}
+
+// selected looks up the reader's kind only for a filter that has one.
+func (r ref) selected(s *metadata.State, f readers.Filter) bool {
+	if f.Kind == "" {
+		return f.Selects(r.Topic, "", r.Name)
+	}
+	kind, name := r.identify(s)
+	return f.Selects(r.Topic, kind, name)
 }
 
 func recordsIn(partitions []led) (n int64) {

@@ -48,19 +48,26 @@ func (m *Service) ListReaders(ctx context.Context, req readers.ListRequest) (rea
 	return list, nil
 }
 
-// findTopic first tries to bring the metadata up to date, because it has subscriptions and their pauses.
 func (m *Service) findTopic(ctx context.Context, name string) (*metadata.Topic, error) {
+	if err := m.checkLevel(ctx); err != nil {
+		return nil, err
+	}
+	return m.route.FindTopic(ctx, name)
+}
+
+// checkLevel first tries to bring the metadata up to date, because it has subscriptions and their pauses.
+func (m *Service) checkLevel(ctx context.Context) error {
 	m.route.Sync(ctx)
 	level, err := m.route.Level(feature.Readers, api.CodeLeaderNotAvailable)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if level < feature.Readers {
-		return nil, api.Errorf(api.CodePolicyViolation,
+		return api.Errorf(api.CodePolicyViolation,
 			"the list of readers needs feature level %d and the cluster has %d: upgrade all brokers first",
 			feature.Readers, level)
 	}
-	return m.route.FindTopic(ctx, name)
+	return nil
 }
 
 // sourcesOf returns the sources that may list a reader of a kind's family.

@@ -1,4 +1,4 @@
-// Package readersmodule implements readers.Operations, and the gauges of backlogs. It stores nothing.
+// Package readersmodule implements readers.Operations, the gauges of backlogs and their history. It stores nothing.
 //
 //	module.go  the sources, and the answers that a module owes the broker
 //	list.go    how the lists of all sources become one
@@ -8,6 +8,8 @@
 //	survey.go  how a broker asks the leaders of partitions for backlogs
 //	leader.go  how a leader answers
 //	gauges.go  the backlogs in the metrics
+//	history.go, watches.go  the last hour of each reader
+//	directory.go            the readers of many topics at once
 package readersmodule
 
 import (
@@ -26,6 +28,7 @@ type Module struct {
 	survey  *survey
 	service *Service
 	gauges  *gauges
+	history *recorder
 }
 
 // New returns the module.
@@ -37,20 +40,26 @@ func (m *Module) Open(h *module.Host) {
 	m.survey = &survey{route: h.Route, cursors: h.Modules.Cursors}
 	core := []module.ReaderSource{queueSource{h, m.survey}, groupSource{h.Groups}}
 	m.service = &Service{host: h, route: h.Route, sources: append(core, h.Modules.ReaderSources()...)}
-	m.gauges = &gauges{survey: m.survey, router: h.Modules.DeadLetterRouter, wanted: make(chan struct{}, 1)}
+	m.gauges = &gauges{survey: m.survey, router: h.Modules.DeadLetterRouter, metrics: h.Metrics,
+		wanted: make(chan struct{}, 1)}
 	h.Metrics.LookAtBacklogs(m.gauges.look)
+	m.history = &recorder{route: h.Route, metrics: h.Metrics, gauges: m.gauges,
+		watches: &watches{service: m.service, surveyed: m.gauges.covers}}
+	h.Metrics.LookAtReaders(m.history.look)
 }
 
 // Start begins to answer other brokers, and to measure backlogs.
 func (m *Module) Start() {
 	m.survey.serve()
+	m.history.serve()
 	m.host.RunWhenReady("backlog gauges", m.gauges.run)
+	m.host.RunWhenReady("watched readers", m.history.watches.run)
 }
 
 // Flush does nothing, because clients wait for each action.
 func (*Module) Flush(context.Context) {}
 
-// Stop does nothing, because the broker ends the loop of the gauges.
+// Stop does nothing, because the broker ends the loops of the gauges and the watches.
 func (*Module) Stop() {}
 
 // Close does nothing, because the module holds no resources.

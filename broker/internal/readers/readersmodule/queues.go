@@ -48,7 +48,9 @@ func (s queueSource) readers(ctx context.Context, q module.ReaderQuery) (list re
 		return list, errNoLeader(t)
 	}
 	for _, m := range found.measures {
-		list.Readers = append(list.Readers, queueReader(state, t, m))
+		r := queueReader(state, t, m)
+		r.DeadLetter = s.host.Queues.DeadLetterTopicOf(state, api.QueueRef{Queue: t.Name, Subscription: m.Name})
+		list.Readers = append(list.Readers, r)
 	}
 	list.Omitted = omitted
 	return list, nil

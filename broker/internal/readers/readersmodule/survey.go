@@ -47,6 +47,8 @@ type question struct {
 	Topics []share
 	// Cursors adds those of Pulsar to an estimate, and Positions asks a measurement for offsets.
 	Cursors, Positions bool
+	// Filter limits an estimate.
+	Filter readers.Filter
 }
 
 // share has the partitions of a topic that one broker leads, and the readers to measure there.
@@ -89,6 +91,8 @@ func questionFields(f *calls.Fields, q *question) {
 	})
 	calls.Bool(f, &q.Cursors)
 	calls.Bool(f, &q.Positions)
+	calls.String(f, &q.Filter.Text)
+	calls.String(f, &q.Filter.Kind)
 }
 
 func refFields(f *calls.Fields, r *ref) {
@@ -173,25 +177,28 @@ func (f *findings) largest() (refs []ref, omitted int64) {
 	return refs, max(total, int64(len(all))) - int64(len(refs))
 }
 
-// keepLargest puts queues with a backlog first, because the estimates of filtered subscriptions can be far too high. It
-// breaks ties by name, so that all leaders prefer the same readers.
+// keepLargest returns the first readers.ListMax measures in the order of byRank. It sorts only a longer list.
 func keepLargest(list []measure) []measure {
 	if len(list) <= readers.ListMax {
 		return list
 	}
-	first := func(m measure) bool { return m.Name == "" && m.Backlog > 0 }
-	slices.SortFunc(list, func(a, b measure) int {
-		switch {
-		case first(a) && !first(b):
-			return -1
-		case first(b) && !first(a):
-			return 1
-		case a.Backlog != b.Backlog:
-			return cmp.Compare(b.Backlog, a.Backlog)
-		}
-		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Topic, b.Topic))
-	})
+	slices.SortFunc(list, func(a, b measure) int { return byRank(&a, &b) })
 	return list[:readers.ListMax]
+}
+
+// byRank puts queues with a backlog first, because the estimates of filtered subscriptions can be far too high. It
+// breaks ties by name, so that all leaders prefer the same readers.
+func byRank(a, b *measure) int {
+	first := func(m *measure) bool { return m.Name == "" && m.Backlog > 0 }
+	switch {
+	case first(a) && !first(b):
+		return -1
+	case first(b) && !first(a):
+		return 1
+	case a.Backlog != b.Backlog:
+		return cmp.Compare(b.Backlog, a.Backlog)
+	}
+	return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Topic, b.Topic))
 }
 
 // estimate is the first round.
@@ -220,7 +227,7 @@ func (s *survey) ask(
 	var wg panics.WaitGroup
 	for leader, shares := range s.byLeader(topics, refs) {
 		wg.Go(func() {
-			a := s.askLeader(ctx, method, leader, question{shares, q.Cursors, q.Positions})
+			a := s.askLeader(ctx, method, leader, question{shares, q.Cursors, q.Positions, q.Filter})
 			mu.Lock()
 			defer mu.Unlock()
 			found.add(&a)

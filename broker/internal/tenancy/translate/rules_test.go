@@ -62,7 +62,7 @@ var untouched = strings.Fields(`
 	mq.QueueSettings mq.Connection Read.Release Busy CheckDefinition
 	pulsar.Client pulsar.Stats pulsar.Consumer pulsar.Leader SubscribeRequest.Properties AlterRequest.Properties
 	streamsgroup.Task streamsgroup.Pair streamsgroup.Endpoint Subtopology.ID .Process
-	readers.Kind readers.Action Reader.OrderedAs ListRequest.Name clients.Producer
+	readers.Kind readers.Action Reader.OrderedAs ListRequest.Name readers.Filter clients.Producer
 	pulsar.User pulsar.Action shard.Action Stream.Name Range.From .Next
 	.MemberID .InstanceID .ClientID .ClientHost .Rack .Protocol .ProtocolType .State .Regex .Reason .Documentation .Unset
 	FetchRequest.KafkaListener Metadata.ClusterID TopicSetting.Key ConfigValue.Key QueueDescription.Notes

@@ -27,6 +27,8 @@ type (
 		// Warnings do not affect healthy.
 		Warnings    []string     `json:"warnings,omitempty"`
 		ObjectStore *storageJSON `json:"objectStore,omitempty"`
+		// InternalTopics are not part of Topics and Partitions.
+		InternalTopics int32 `json:"internalTopics,omitempty"`
 	}
 	brokerJSON struct {
 		ID            int32  `json:"id"`
@@ -92,6 +94,10 @@ func WriteCluster(w io.Writer, c *ClusterJSON) {
 	cli.Printf(w, "cluster %s, %s, %s, %s, controller %s\n", cli.Dash(c.ClusterID), cli.Count(len(c.Brokers), "broker"),
 		cli.Count(int(c.Topics), "topic"), cli.Count(int(c.Partitions), "partition"), cli.BrokerName(c.Controller))
 	cli.Printf(w, "feature level %d%s\n", c.FeatureLevel, heldBy(c.FeatureLevelHeldBy))
+	if c.InternalTopics > 0 {
+		cli.Printf(w, "not counted: %s, which 'flotilla topic list --internal' shows\n",
+			cli.Count(int(c.InternalTopics), "internal topic"))
+	}
 	t := cli.NewTable("BROKER", "STATE", "REPLICAS", "LEADERS", "ROLES", "RACK", "CLIENTS", "KAFKA", "PEERS",
 		"GOSSIP", "VERSION", "IN/S", "OUT/S", "DISK")
 	for _, b := range c.Brokers {

@@ -76,6 +76,8 @@ type readerJSON struct {
 	OldestAgeMs *int64 `json:"oldestAgeMs"`
 	InFlight    *int64 `json:"inFlight"`
 	Clients     *int64 `json:"clients"`
+
+	DeadLetterTopic string `json:"deadLetterTopic,omitempty"`
 }
 
 type unavailableJSON struct {
@@ -94,7 +96,7 @@ func readersToJSON(list *client.ReaderList) readersJSON {
 	for _, r := range list.Readers {
 		view.Readers = append(view.Readers, readerJSON{Name: r.Name, Kind: r.Kind, Protocol: r.Protocol,
 			Durable: r.Durable, Paused: r.Paused, Backlog: known(r.Backlog), OldestAgeMs: known(r.OldestAge.Milliseconds()),
-			InFlight: known(r.InFlight), Clients: known(r.Clients)})
+			InFlight: known(r.InFlight), Clients: known(r.Clients), DeadLetterTopic: r.DeadLetterTopic})
 	}
 	for _, u := range list.Unavailable {
 		view.Unavailable = append(view.Unavailable, unavailableJSON(u))

@@ -25,7 +25,8 @@ func TopicCommand(a *cli.App) *cobra.Command {
 		topicDeleteCommand(a), deleteRecordsCommand(a),
 		topicReassignCommand(a), topicLoadCommand(a), topicProducersCommand(a),
 		topicShardsCommand(a), topicPulsarCommand(a),
-		topicReadersCommand(a), resetReaderCommand(a), pauseReaderCommand(a), resumeReaderCommand(a),
+		topicReadersCommand(a), findReadersCommand(a), readerHistoryCommand(a),
+		resetReaderCommand(a), pauseReaderCommand(a), resumeReaderCommand(a),
 		deleteReaderCommand(a))
 }
 
@@ -116,8 +117,10 @@ func ErrLeaderless(t *client.TopicDescription) error {
 func topicListCommand(a *cli.App) *cobra.Command {
 	var internal bool
 	cmd := &cobra.Command{
-		Use:     "list",
-		Short:   "List topics",
+		Use:   "list",
+		Short: "List topics",
+		Long: `List topics, including queues and dead-letter queues, as 'flotilla cluster status' counts them. The
+internal topics, in which the brokers keep their own state, are listed only with --internal.`,
 		Example: "  flotilla topic list\n  flotilla topic list --internal -o json",
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -1,0 +1,151 @@
+package readersmodule
+
+import (
+	"context"
+	"slices"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/module"
+	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
+	"github.com/flotilla-log/flotilla/broker/internal/readers"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+)
+
+// mqttTopicsMax bounds the topics whose MQTT sessions one search lists. Each costs a pass over all sessions.
+const mqttTopicsMax = 8
+
+// FindReaders implements readers.Operations. It makes one call to each leader, however many topics there are.
+func (m *Service) FindReaders(ctx context.Context, req readers.FindRequest) (d readers.Directory, _ error) {
+	if err := m.checkLevel(ctx); err != nil {
+		return d, err
+	}
+	s := m.route.Metadata.Latest()
+	var topics []*metadata.Topic
+	for _, name := range req.Topics {
+		if t := s.Topic(name); t != nil && t.Kind == metadata.KindData && !t.Internal {
+			topics = append(topics, t)
+		}
+	}
+	found := m.survey.ask(ctx, methodEstimate, question{Cursors: true, Filter: req.Filter}, topics, nil)
+	refs, omitted := found.largest()
+	d.Omitted, d.Incomplete = omitted, len(found.failed)
+	for _, r := range refs {
+		kind, name := r.identify(s)
+		d.Entries = append(d.Entries,
+			readers.Entry{Topic: r.Topic, Kind: kind, Name: name, Backlog: found.measures[r].Backlog})
+	}
+	m.addKinesisConsumers(ctx, &d, topics, req.Filter)
+	m.addMQTTSessions(ctx, &d, topics, req.Filter)
+	return d, nil
+}
+
+// addKinesisConsumers reads only the local metadata.
+func (m *Service) addKinesisConsumers(
+	ctx context.Context, d *readers.Directory, topics []*metadata.Topic, f readers.Filter,
+) {
+	limit := len(d.Entries) + readers.ListMax
+	for _, source := range m.sourcesOf(readers.KinesisConsumer) {
+		for _, t := range topics {
+			list, err := source.Readers(ctx, module.ReaderQuery{Topic: t})
+			if err != nil {
+				d.Incomplete++
+			}
+			addEntries(d, t.Name, &list, f, limit)
+		}
+	}
+}
+
+func (m *Service) addMQTTSessions(
+	ctx context.Context, d *readers.Directory, topics []*metadata.Topic, f readers.Filter,
+) {
+	if f.Kind != "" && f.Kind != readers.MQTTSession && f.Kind != readers.MQTTShared {
+		return
+	}
+	topics = slices.DeleteFunc(slices.Clone(topics), func(t *metadata.Topic) bool {
+		return !topicrules.StoresMQTT(t.Name, t.Settings)
+	})
+	lists := make([]readers.List, min(len(topics), mqttTopicsMax))
+	d.Incomplete += len(topics) - len(lists)
+	var wg panics.WaitGroup
+	for i := range lists {
+		wg.Go(func() {
+			lists[i] = m.ask(ctx, m.sourcesOf(readers.MQTTSession), module.ReaderQuery{Topic: topics[i]}).List
+		})
+	}
+	wg.Wait()
+	limit := len(d.Entries) + readers.ListMax
+	for i := range lists {
+		if len(lists[i].Unavailable) > 0 {
+			d.Incomplete++
+		}
+		addEntries(d, topics[i].Name, &lists[i], f, limit)
+	}
+}
+
+// addEntries adds the readers that a filter selects, until the directory has limit entries.
+func addEntries(d *readers.Directory, topic string, list *readers.List, f readers.Filter, limit int) {
+	d.Omitted += list.Omitted
+	for _, r := range list.Readers {
+		switch {
+		case !f.Selects(topic, r.Kind, r.Name):
+		case len(d.Entries) >= limit:
+			d.Omitted++
+		default:
+			d.Entries = append(d.Entries, readers.Entry{Topic: topic, Kind: r.Kind, Name: r.Name, Backlog: r.Backlog})
+		}
+	}
+}
+
+// DescribeInputs implements readers.Operations.
+func (m *Service) DescribeInputs(ctx context.Context, req readers.InputsRequest) (readers.Inputs, error) {
+	t, err := m.route.FindTopic(ctx, req.Topic)
+	if err != nil {
+		return readers.Inputs{}, err
+	}
+	s := m.route.Metadata.Latest()
+	return readers.Inputs{DeadLetters: deadLetterSources(s, t.Name), MQTTBridge: s.BridgesMQTT(),
+		StoresMQTT: topicrules.StoresMQTT(t.Name, t.Settings)}, nil
+}
+
+// deadLetterSources passes over the settings of all groups only for a topic that some setting names.
+func deadLetterSources(s *metadata.State, target string) (d readers.Directory) {
+	if !s.MayGetDeadLetters(target) {
+		return d
+	}
+	add := func(topic string, kind readers.Kind, name string) {
+		if len(d.Entries) == readers.ListMax {
+			d.Omitted++
+			return
+		}
+		d.Entries = append(d.Entries, readers.Entry{Topic: topic, Kind: kind, Name: name, Backlog: readers.Unknown})
+	}
+	for name, t := range s.DeadLetterSources(target) {
+		if isQueue(s, t) {
+			add(name, readers.Queue, name)
+		}
+	}
+	for name, set := range s.AllGroups() {
+		if set[metadata.DeadLetterTopic] != target && set[metadata.ShareDeadLetter] != target {
+			continue
+		}
+		if t := s.Topic(s.SubscribedTopic(set[api.SubscriptionTopic])); t != nil {
+			add(t.Name, subscriptionKind(s, t, name), name)
+		} else {
+			add("", readers.Subscription, name)
+		}
+	}
+	return d
+}
+
+// identify returns the kind and the stored name of a reader.
+func (r ref) identify(s *metadata.State) (readers.Kind, string) {
+	switch {
+	case r.Cursor:
+		return readers.PulsarSubscription, tenancy.Of(r.Topic).Prefix() + r.Name
+	case r.Name != "":
+		return subscriptionKind(s, s.Topic(r.Topic), r.Name), r.Name
+	}
+	return readers.Queue, r.Topic
+}

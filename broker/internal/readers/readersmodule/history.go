@@ -1,0 +1,145 @@
+package readersmodule
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
+	"github.com/flotilla-log/flotilla/broker/internal/readers"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/metrics"
+	"github.com/flotilla-log/flotilla/broker/rate"
+	"github.com/flotilla-log/flotilla/broker/route"
+	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/proto/feature"
+)
+
+// The history of readers is part of each broker's history in package metrics. It has three sources:
+//
+//   - The survey of the gauges samples the largest queues and subscriptions, on the leader of each topic's partition 0.
+//   - A coordinator records the lag of its consumer groups.
+//   - A request for the history of any other reader makes the leader of partition 0 watch it.
+//
+// A broker keeps its points when the leadership moves. So a request asks all brokers, and joins their series.
+
+// methodHistory needs feature.ReaderHistory.
+var methodHistory = calls.Method[historyCall, metrics.ReaderPoints]{Number: peercall.ReadersHistory,
+	Request: func(f *calls.Fields, c *historyCall) {
+		calls.String(f, &c.Key.Topic)
+		calls.String(f, &c.Key.Kind)
+		calls.String(f, &c.Key.Name)
+		calls.Int(f, &c.Points)
+		calls.Bool(f, &c.Watch)
+	},
+	Response: func(f *calls.Fields, p *metrics.ReaderPoints) {
+		calls.List(f, &p.Backlog, calls.Int)
+		calls.List(f, &p.AgeMs, calls.Int)
+		calls.List(f, &p.AcksPerSecond, calls.Int)
+	}}
+
+// historyCall asks one broker for its points. With Watch, the broker also samples the reader from now on.
+type historyCall struct {
+	Key    metrics.ReaderKey
+	Points int
+	Watch  bool
+}
+
+// keyOf is equal for the kinds of one family, because the survey cannot tell all of them apart.
+func keyOf(topic string, kind readers.Kind, name string) metrics.ReaderKey {
+	return metrics.ReaderKey{Topic: topic, Kind: string(kind.Family()), Name: name}
+}
+
+func sampleOf(kind readers.Kind, backlog, ageMs int64, rates rate.Readings) metrics.ReaderSample {
+	sample := metrics.ReaderSample{Backlog: backlog, AgeMs: ageMs, AcksPerSecond: readers.Unknown}
+	if kind.CountsAcks() {
+		sample.AcksPerSecond = rates.Of(rate.Acknowledged).PerSecond
+	}
+	return sample
+}
+
+// ReaderHistory implements readers.Operations.
+func (m *Service) ReaderHistory(ctx context.Context, req readers.HistoryRequest) (readers.History, error) {
+	if req.Kind.Family() == "" {
+		return readers.History{}, readers.UnknownKind(req.Kind)
+	}
+	t, err := m.findTopic(ctx, req.Topic)
+	if err != nil || t.Internal || len(t.Partitions) == 0 || m.route.Metadata.Level() < feature.ReaderHistory {
+		return readers.History{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.route.CallTimeout)
+	defer cancel()
+	key, watcher := keyOf(t.Name, req.Kind, req.Name), m.route.Leader(t.Partitions[0])
+	var out readers.History
+	var mu sync.Mutex // guards out
+	var g panics.Group
+	g.SetLimit(callsAtOnce)
+	for id := range m.route.Metadata.Latest().Brokers {
+		if id != m.route.ID && !m.host.Reachable(id) {
+			continue
+		}
+		g.Go(func() error {
+			call := historyCall{Key: key, Points: req.Points, Watch: id == watcher}
+			p, err := methodHistory.Call(ctx, m.route.Peers, metadata.ServerAddress(id), call)
+			mu.Lock()
+			defer mu.Unlock()
+			joinPoints(&out, p)
+			return err
+		})
+	}
+	if err := g.Wait(); err != nil {
+		m.route.Logger.Debug("asking brokers for the history of a reader", "error", err)
+	}
+	return out, nil
+}
+
+// joinPoints aligns the series at their newest points. Of two points it takes the larger, so a known one prevails.
+func joinPoints(h *readers.History, p metrics.ReaderPoints) {
+	n := max(len(h.Backlog), len(p.Backlog), len(p.AgeMs), len(p.AcksPerSecond))
+	join := func(into, more []int64) []int64 {
+		into = append(slices.Repeat([]int64{readers.Unknown}, n-len(into)), into...)
+		for i, v := range more {
+			at := n - len(more) + i
+			into[at] = max(into[at], v)
+		}
+		return into
+	}
+	*h = readers.History{Backlog: join(h.Backlog, p.Backlog), AgeMs: join(h.AgeMs, p.AgeMs),
+		AcksPerSecond: join(h.AcksPerSecond, p.AcksPerSecond)}
+}
+
+// recorder passes this broker's samples to its history, and answers for that history.
+type recorder struct {
+	route   *route.Router
+	metrics *metrics.Set
+	gauges  *gauges
+	watches *watches
+}
+
+func (r *recorder) serve() { methodHistory.Handle(r.route.Peers, route.Coded(r.route, r.onHistory)) }
+
+// look prefers the sample of a watched reader, which may have more figures than that of the survey.
+func (r *recorder) look() map[metrics.ReaderKey]metrics.ReaderSample {
+	samples := r.gauges.samples()
+	if watched := r.watches.last.Load(); watched != nil {
+		maps.Copy(samples, *watched)
+	}
+	return samples
+}
+
+func (r *recorder) onHistory(_ context.Context, c historyCall) (metrics.ReaderPoints, error) {
+	if c.Watch {
+		wake.Up(r.gauges.wanted)
+		r.watches.add(c.Key)
+	}
+	if readers.Kind(c.Key.Kind) == readers.ConsumerGroup {
+		if p := r.metrics.GroupHistory(c.Key.Name, c.Key.Topic, c.Points); len(p.Backlog) > 0 {
+			return p, nil
+		}
+	}
+	return r.metrics.ReaderHistory(c.Key, min(c.Points, api.HistoryPoints)), nil
+}
