@@ -2,6 +2,7 @@ package console
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,7 +30,8 @@ var spans = []struct {
 	text   string
 }{{60, "5 minutes"}, {180, "15 minutes"}, {360, "30 minutes"}, {api.HistoryPoints, "hour"}}
 
-// newChart draws a line whose last point is now. format writes its values.
+// newChart draws a line whose last point is now. format writes its values. A negative point is unknown, and
+// leaves a gap.
 func newChart(title string, points []int64, format func(int64) string) chart {
 	span := spans[len(spans)-1]
 	for _, s := range spans {
@@ -42,33 +44,47 @@ func newChart(title string, points []int64, format func(int64) string) chart {
 	if len(points) == 0 {
 		return c
 	}
-	peak := int64(0)
-	for _, p := range points {
-		peak = max(peak, p)
-	}
-	c.Now, c.Peak = format(points[len(points)-1]), format(peak)
-	const dots = 120 // more cannot be told apart
-	group := max(1, span.points/dots)
-	step := float64(chartWidth) / float64(span.points-1)
-	var line strings.Builder
-	first := 0.0
-	for i := 0; i < len(points); i += group {
-		high := int64(0)
-		end := min(i+group, len(points))
-		for _, p := range points[i:end] {
-			high = max(high, p)
+	known := func(n int64) string {
+		if n < 0 {
+			return "–"
 		}
-		x := chartWidth - float64(len(points)-end)*step
-		y := chartHeight - 1 - float64(high)/float64(max(peak, 1))*(chartHeight-4)
-		verb := "L"
-		if i == 0 {
-			verb, first = "M", x
-		}
-		fmt.Fprintf(&line, "%s%.1f %.1f", verb, x, y)
+		return format(n)
 	}
-	c.Line = line.String()
-	c.Area = fmt.Sprintf("%sL%d %dL%.1f %dZ", c.Line, chartWidth, chartHeight, first, chartHeight)
+	peak := slices.Max(points)
+	c.Now, c.Peak = known(last(points)), known(peak)
+	c.Line, c.Area = chartPaths(points, span.points, peak)
 	return c
+}
+
+// chartPaths draws points at the right end of a chart that has room for so many.
+func chartPaths(points []int64, room int, peak int64) (line, area string) {
+	const dots = 120 // more cannot be told apart
+	group, step := max(1, room/dots), float64(chartWidth)/float64(room-1)
+	var run strings.Builder // the dots since the last gap
+	var firstX, lastX float64
+	endRun := func() {
+		if run.Len() > 0 {
+			line += run.String()
+			area += fmt.Sprintf("%sL%.1f %dL%.1f %dZ", run.String(), lastX, chartHeight, firstX, chartHeight)
+			run.Reset()
+		}
+	}
+	for i := 0; i < len(points); i += group {
+		end := min(i+group, len(points))
+		high := slices.Max(points[i:end])
+		if high < 0 {
+			endRun()
+			continue
+		}
+		lastX = max(0, chartWidth-float64(len(points)-end)*step)
+		verb := "L"
+		if run.Len() == 0 {
+			verb, firstX = "M", lastX
+		}
+		fmt.Fprintf(&run, "%s%.1f %.1f", verb, lastX, chartHeight-1-float64(high)/float64(max(peak, 1))*(chartHeight-4))
+	}
+	endRun()
+	return line, area
 }
 
 func perSecond(format func(int64) string) func(int64) string {

@@ -18,6 +18,19 @@ func command(words ...string) string {
 	if i, ok := nameAt[words[0]]; ok && i < len(words) && strings.HasPrefix(words[i], "-") {
 		words = slices.Concat(words[:i], words[i+1:], []string{"--", words[i]}) // or the name would be read as a flag
 	}
+	return quotedCommand(words)
+}
+
+// topicCommand is command for a subcommand of topic with any number of names.
+func topicCommand(subcommand string, names []string, flags ...string) string {
+	words := []string{"topic", subcommand}
+	if slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, "-") }) {
+		return quotedCommand(slices.Concat(words, flags, []string{"--"}, names))
+	}
+	return quotedCommand(slices.Concat(words, names, flags))
+}
+
+func quotedCommand(words []string) string {
 	out := []string{"flotilla"}
 	for _, w := range words {
 		if strings.Contains(w, "\x00") { // a shell would cut the word there, and the command would name another resource

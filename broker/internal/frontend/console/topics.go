@@ -49,8 +49,11 @@ func choose[T any](q *request, all []T, name func(T) string) ([]T, Pager) {
 
 type topicsView struct {
 	Pager
-	Rows    []topicRow
-	Command string
+	Rows []topicRow
+	// Internal counts the internal topics, which are listed only with WithInternal.
+	Internal     int
+	WithInternal bool
+	Command      string
 }
 
 type topicRow struct {
@@ -65,11 +68,21 @@ type topicRow struct {
 }
 
 func topicsPage(q *request) (any, string, error) {
-	all, err := q.broker.ListTopics(q.Context(), q.FormValue("internal") != "")
+	all, err := q.broker.ListTopics(q.Context(), true)
 	if err != nil {
 		return nil, "", err
 	}
-	v := &topicsView{Command: command("topic", "list")}
+	v := &topicsView{WithInternal: q.FormValue("internal") != "", Command: command("topic", "list")}
+	for _, t := range all {
+		if t.Internal {
+			v.Internal++
+		}
+	}
+	if v.WithInternal {
+		v.Command += " --internal"
+	} else {
+		all = slices.DeleteFunc(all, func(t api.TopicSummary) bool { return t.Internal })
+	}
 	var shown []api.TopicSummary
 	shown, v.Pager = choose(q, all, func(t api.TopicSummary) string { return t.Name })
 	series, err := q.broker.History(q.Context(), api.HistoryRequest{Type: api.ResourceTopic, Points: 1})
@@ -89,11 +102,13 @@ func topicsPage(q *request) (any, string, error) {
 			row.Out += last(s.Points)
 		}
 	}
+	oldestCtx, cancel := context.WithTimeout(q.Context(), oldestTime) // for all rows together
+	defer cancel()
 	eachOf(q.Context(), len(v.Rows), func(ctx context.Context, i int) {
 		row := &v.Rows[i]
 		if d, err := q.broker.DescribeTopic(ctx, row.Name); err == nil { // else it was just deleted
 			row.Records, row.Size, row.Leaderless = addUp(d.Partitions)
-			row.Keeps, row.Left = keeps(d.Settings), q.left(ctx, &d)
+			row.Keeps, row.Left = keeps(d.Settings), q.left(oldestCtx, &d)
 			row.Tiers = q.tiers(ctx, row.Name)
 		}
 	})
