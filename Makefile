@@ -301,11 +301,15 @@ test-kubernetes: build ## Test the Helm chart under load in a private Kubernetes
 	./scripts/verify/kubernetes/isolate bin/kubernetes bin/kubernetes/kubernetes $(ARGS)
 
 ##@ Measure
-.PHONY: bench bench-counts bench-declare bench-peers bench-queues bench-tiering bench-mirror memory recovery schedule scale scale-calibrate pgo
+.PHONY: bench bench-console bench-counts bench-declare bench-peers bench-queues bench-tiering bench-mirror memory recovery schedule scale scale-calibrate pgo
 
 bench: build ## Benchmark three brokers and write CPU profiles to bin/profiles
 	@$(GO) build -o bin/bench ./scripts/bench/local
 	@./bin/bench -flotilla bin/flotilla -profiles bin/profiles $(ARGS)
+
+bench-console: build ## Time each page of the console with 10,000 topics and 100,000 subscriptions; ARGS=-h for more
+	@$(GO) build -o bin/benchconsole ./scripts/bench/console
+	@./bin/benchconsole -flotilla bin/flotilla $(ARGS)
 
 bench-counts: build ## Count the system calls, context switches and allocations per batch; ARGS=-h for more
 	@$(GO) build -o bin/counts ./scripts/bench/counts

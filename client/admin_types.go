@@ -270,6 +270,8 @@ type ClusterStatus struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// InternalTopics counts the topics in which the brokers keep their own state. Topics and Partitions leave them out.
 	InternalTopics int32 `json:"internal_topics,omitempty"`
+	// TenantTopics counts the topics of other tenants, which Topics and Partitions also leave out.
+	TenantTopics int32 `json:"tenant_topics,omitempty"`
 }
 
 // ReplicaMove is one replica on its way from one broker to another.

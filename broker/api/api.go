@@ -455,14 +455,15 @@ type ClusterStatus struct {
 	Level   feature.Level
 	HeldBy  []BrokerID
 	Brokers []BrokerStatus
-	// Topics and Partitions include queues and dead-letter queues, and leave out internal topics.
+	// Topics and Partitions are those of the caller's tenant, including queues and dead-letter queues.
 	Topics     int
 	Partitions int
 	Problems   []PartitionProblem
 	// Warnings need attention, but do not affect the health of the cluster.
 	Warnings []string
-	// InternalTopics counts the topics in which the brokers keep their own state. It is 0 for the user of a tenant.
-	InternalTopics int
+	// InternalTopics counts the topics in which the brokers keep their own state. TenantTopics counts those of all
+	// tenants but the default one. Both are 0 for the user of a tenant.
+	InternalTopics, TenantTopics int
 }
 
 // Quorum is the group of replicas that keeps the cluster's metadata. Its leader is the controller.

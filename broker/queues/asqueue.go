@@ -18,8 +18,16 @@ func (q *Queues) describeSubscriptionQueue(s *metadata.State, name string) (api.
 	if !ok {
 		return api.QueueDescription{}, false
 	}
-	c, own := s.TopicConfig(sub.Topic, q.route.ID), s.Group(name)
-	rules := c.Queue
+	c := s.TopicConfig(sub.Topic, q.route.ID)
+	return q.describeAsQueue(s, sub, &c), true
+}
+
+// describeAsQueue takes the configuration of the subscription's topic, which a list parses once for all subscriptions.
+func (q *Queues) describeAsQueue(
+	s *metadata.State, sub metadata.SubscriptionQueue, c *metadata.TopicConfig,
+) api.QueueDescription {
+	name := sub.Name
+	rules, own := c.Queue, s.Group(name)
 	if !rules.Enabled {
 		rules = q.shareConfig(s, name)
 		rules.DeadLetter = own[metadata.ShareDeadLetter]
@@ -29,7 +37,7 @@ func (q *Queues) describeSubscriptionQueue(s *metadata.State, name string) (api.
 		Name: name, Topic: sub.Topic.Name, Lock: rules.Lock, Delay: rules.Delay, Order: rules.Order,
 		Deliveries: rules.Deliveries, DeadLetter: rules.DeadLetter, Retention: c.RetentionAge,
 		Notes: metadata.Notes(own), MaxBatchBytes: c.MaxMessageBytes,
-	}, true
+	}
 }
 
 func (q *Queues) subscriptionQueueNames(topic string) (names []string) {

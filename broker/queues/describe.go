@@ -29,12 +29,15 @@ func (q *Queues) ListQueues(context.Context) ([]api.QueueDescription, error) {
 	s := q.route.Metadata.Latest()
 	var out []api.QueueDescription
 	for _, t := range s.SortedTopics() {
-		if t.Kind == metadata.KindData && !t.Internal && s.TopicConfig(t, q.route.ID).Queue.Enabled {
+		if t.Kind != metadata.KindData || t.Internal {
+			continue
+		}
+		c := s.TopicConfig(t, q.route.ID)
+		if c.Queue.Enabled {
 			out = append(out, q.describe(s, t))
 		}
 		for sub := range s.SubscriptionQueues(t) {
-			d, _ := q.describeSubscriptionQueue(s, sub.Name)
-			out = append(out, d)
+			out = append(out, q.describeAsQueue(s, sub, &c))
 		}
 	}
 	slices.SortFunc(out, func(a, b api.QueueDescription) int { return strings.Compare(a.Name, b.Name) })

@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/controller"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
@@ -127,15 +128,18 @@ func (ad *Admin) Status(ctx context.Context) (api.ClusterStatus, error) {
 	return st, nil
 }
 
-// countTopics counts the topics that ListTopics shows by default, with their partitions, and the internal ones apart.
+// countTopics counts the topics that ListTopics shows by default, with their partitions, and the others apart.
 func countTopics(st *api.ClusterStatus, s *metadata.State) {
 	for _, t := range s.AllTopics() {
-		if t.Internal {
+		switch {
+		case t.Internal:
 			st.InternalTopics++
-			continue
+		case tenancy.Of(t.Name) != tenancy.Default:
+			st.TenantTopics++
+		default:
+			st.Topics++
+			st.Partitions += len(t.Partitions)
 		}
-		st.Topics++
-		st.Partitions += len(t.Partitions)
 	}
 }
 

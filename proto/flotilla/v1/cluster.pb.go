@@ -864,8 +864,8 @@ type StatusResponse struct {
 	BrokerId int32           `protobuf:"varint,3,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
 	Version  string          `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
 	Brokers  []*BrokerStatus `protobuf:"bytes,5,rep,name=brokers,proto3" json:"brokers,omitempty"`
-	// The topics and their partitions, with queues and dead-letter queues, and without internal topics. Brokers below
-	// feature level 10 count the internal ones too.
+	// The topics that ListTopics shows by default, including queues and dead-letter queues, and their partitions. Older
+	// brokers also count the internal topics and those of tenants.
 	Topics     int32 `protobuf:"varint,6,opt,name=topics,proto3" json:"topics,omitempty"`
 	Partitions int32 `protobuf:"varint,7,opt,name=partitions,proto3" json:"partitions,omitempty"`
 	// Empty when all is well.
@@ -878,8 +878,10 @@ type StatusResponse struct {
 	Warnings []string `protobuf:"bytes,11,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// The topics in which the brokers keep their own state.
 	InternalTopics int32 `protobuf:"varint,12,opt,name=internal_topics,json=internalTopics,proto3" json:"internal_topics,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The topics of all tenants but the default one. It is 0 for a tenant's user.
+	TenantTopics  int32 `protobuf:"varint,13,opt,name=tenant_topics,json=tenantTopics,proto3" json:"tenant_topics,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -992,6 +994,13 @@ func (x *StatusResponse) GetWarnings() []string {
 func (x *StatusResponse) GetInternalTopics() int32 {
 	if x != nil {
 		return x.InternalTopics
+	}
+	return 0
+}
+
+func (x *StatusResponse) GetTenantTopics() int32 {
+	if x != nil {
+		return x.TenantTopics
 	}
 	return 0
 }
@@ -2369,7 +2378,7 @@ const file_flotilla_v1_cluster_proto_rawDesc = "" +
 	"\x10PartitionProblem\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x18\n" +
-	"\aproblem\x18\x03 \x01(\tR\aproblem\"\xd0\x03\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\"\xf5\x03\n" +
 	"\x0eStatusResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12#\n" +
@@ -2386,7 +2395,8 @@ const file_flotilla_v1_cluster_proto_rawDesc = "" +
 	"\x15feature_level_held_by\x18\n" +
 	" \x03(\x05R\x12featureLevelHeldBy\x12\x1a\n" +
 	"\bwarnings\x18\v \x03(\tR\bwarnings\x12'\n" +
-	"\x0finternal_topics\x18\f \x01(\x05R\x0einternalTopics\"K\n" +
+	"\x0finternal_topics\x18\f \x01(\x05R\x0einternalTopics\x12#\n" +
+	"\rtenant_topics\x18\r \x01(\x05R\ftenantTopics\"K\n" +
 	"\x13DecommissionRequest\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"@\n" +

@@ -13,6 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/load/hotspots"
 	"github.com/flotilla-log/flotilla/broker/internal/storage"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -50,10 +51,10 @@ func choose[T any](q *request, all []T, name func(T) string) ([]T, Pager) {
 type topicsView struct {
 	Pager
 	Rows []topicRow
-	// Internal counts the internal topics, which are listed only with WithInternal.
-	Internal     int
-	WithInternal bool
-	Command      string
+	// Internal and OfTenants count the topics that are listed only with WithInternal.
+	Internal, OfTenants int
+	WithInternal        bool
+	Command             string
 }
 
 type topicRow struct {
@@ -73,15 +74,18 @@ func topicsPage(q *request) (any, string, error) {
 		return nil, "", err
 	}
 	v := &topicsView{WithInternal: q.FormValue("internal") != "", Command: command("topic", "list")}
+	ofTenant := func(t api.TopicSummary) bool { return tenancy.Of(t.Name) != tenancy.Default }
 	for _, t := range all {
 		if t.Internal {
 			v.Internal++
+		} else if ofTenant(t) {
+			v.OfTenants++
 		}
 	}
 	if v.WithInternal {
 		v.Command += " --internal"
 	} else {
-		all = slices.DeleteFunc(all, func(t api.TopicSummary) bool { return t.Internal })
+		all = slices.DeleteFunc(all, func(t api.TopicSummary) bool { return t.Internal || ofTenant(t) })
 	}
 	var shown []api.TopicSummary
 	shown, v.Pager = choose(q, all, func(t api.TopicSummary) string { return t.Name })

@@ -63,7 +63,7 @@ for the check to pass before you stop the next broker or replace its disk.`,
 func ClusterToJSON(s *client.ClusterStatus) *ClusterJSON {
 	view := &ClusterJSON{
 		ClusterID: s.ClusterID, Controller: s.Controller, AnsweredBy: s.BrokerID, Version: s.Version, Topics: s.Topics,
-		Partitions: s.Partitions, InternalTopics: s.InternalTopics,
+		Partitions: s.Partitions, InternalTopics: s.InternalTopics, TenantTopics: s.TenantTopics,
 		Brokers: []brokerJSON{}, Problems: []PartitionIssue{}, FeatureLevel: s.FeatureLevel,
 		FeatureLevelHeldBy: s.FeatureLevelHeldBy, Warnings: s.Warnings,
 	}

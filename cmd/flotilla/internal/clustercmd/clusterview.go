@@ -27,8 +27,9 @@ type (
 		// Warnings do not affect healthy.
 		Warnings    []string     `json:"warnings,omitempty"`
 		ObjectStore *storageJSON `json:"objectStore,omitempty"`
-		// InternalTopics are not part of Topics and Partitions.
+		// InternalTopics and TenantTopics are not part of Topics and Partitions.
 		InternalTopics int32 `json:"internalTopics,omitempty"`
+		TenantTopics   int32 `json:"tenantTopics,omitempty"`
 	}
 	brokerJSON struct {
 		ID            int32  `json:"id"`
@@ -85,6 +86,20 @@ func (c *ClusterJSON) Healthy() bool {
 	return c.Controller >= 0 && len(c.Problems) == 0
 }
 
+// writeUncounted names the topics that the count of a cluster leaves out, if there are any.
+func writeUncounted(w io.Writer, c *ClusterJSON) {
+	var parts []string
+	if c.InternalTopics > 0 {
+		parts = append(parts, cli.Count(int(c.InternalTopics), "internal topic"))
+	}
+	if c.TenantTopics > 0 {
+		parts = append(parts, cli.Count(int(c.TenantTopics), "topic")+" of tenants")
+	}
+	if parts != nil {
+		cli.Printf(w, "not counted: %s; see 'flotilla topic list --internal'\n", strings.Join(parts, " and "))
+	}
+}
+
 func WriteCluster(w io.Writer, c *ClusterJSON) {
 	if len(c.Brokers) > 0 && c.Brokers[0].State == brokerStarting {
 		fmt.Fprintln(w, "no reachable broker has current metadata")
@@ -93,11 +108,8 @@ func WriteCluster(w io.Writer, c *ClusterJSON) {
 	}
 	cli.Printf(w, "cluster %s, %s, %s, %s, controller %s\n", cli.Dash(c.ClusterID), cli.Count(len(c.Brokers), "broker"),
 		cli.Count(int(c.Topics), "topic"), cli.Count(int(c.Partitions), "partition"), cli.BrokerName(c.Controller))
+	writeUncounted(w, c)
 	cli.Printf(w, "feature level %d%s\n", c.FeatureLevel, heldBy(c.FeatureLevelHeldBy))
-	if c.InternalTopics > 0 {
-		cli.Printf(w, "not counted: %s, which 'flotilla topic list --internal' shows\n",
-			cli.Count(int(c.InternalTopics), "internal topic"))
-	}
 	t := cli.NewTable("BROKER", "STATE", "REPLICAS", "LEADERS", "ROLES", "RACK", "CLIENTS", "KAFKA", "PEERS",
 		"GOSSIP", "VERSION", "IN/S", "OUT/S", "DISK")
 	for _, b := range c.Brokers {

@@ -120,7 +120,8 @@ func topicListCommand(a *cli.App) *cobra.Command {
 		Use:   "list",
 		Short: "List topics",
 		Long: `List topics, including queues and dead-letter queues, as 'flotilla cluster status' counts them. The
-internal topics, in which the brokers keep their own state, are listed only with --internal.`,
+internal topics, in which the brokers keep their own state, and the topics of other tenants are
+listed only with --internal.`,
 		Example: "  flotilla topic list\n  flotilla topic list --internal -o json",
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -138,7 +139,7 @@ internal topics, in which the brokers keep their own state, are listed only with
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&internal, "internal", false, "include internal topics")
+	cmd.Flags().BoolVar(&internal, "internal", false, "include internal topics, and those of tenants")
 	return cmd
 }
 
