@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	readerField = field{Name: "reader", Label: "Reader", Kind: "text",
+	readerField = field{Name: "reader", Label: "Reader", Kind: "exact",
 		Hint: "A queue's own workers have the name of the queue."}
 	readerKindField = field{Name: "kind", Label: "Kind", Kind: "choice", Options: readerKindOptions()}
 )

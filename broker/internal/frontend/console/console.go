@@ -5,6 +5,8 @@
 //	session.go   logins
 //	page.go      how pages become HTML, and how often that is done
 //	menu.go      the two levels of the menu
+//	flow.go, flowrouting.go, flowgraph.go   the flow diagram: its facts, its exchanges and its layout
+//	readers.go, reader.go, readercharts.go  the lists of readers, the page of one, and its last hour
 //	chart.go, format.go   the last hour as a line; numbers as people read them
 //	operate.go   how an action is previewed and performed
 //

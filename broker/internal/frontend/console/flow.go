@@ -109,7 +109,7 @@ func (f *flowFacts) askProducers(ctx context.Context, q *request) (err error) {
 		!q.permits(api.OpDescribe, api.ResourceCluster, api.ClusterName) {
 		return api.Errorf(api.CodeTopicNotAuthorized, "they require the read permission on the topic")
 	}
-	f.producers, err = clients.ProducersOf(ctx, q.broker,
+	f.producers, err = clients.ProducersOf(ctx, q.broker.(api.Broker),
 		clients.ProducersRequest{Topic: f.topic.Name, Limit: flowGroupMax})
 	return err
 }

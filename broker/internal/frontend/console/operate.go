@@ -225,6 +225,7 @@ var actions = slices.Concat(
 	topicActions,
 	groupActions,
 	queueActions,
+	readerActions,
 	mqttActions,
 	connectionActions,
 	publishActions,

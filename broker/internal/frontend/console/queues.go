@@ -65,6 +65,7 @@ type queueView struct {
 	Producers producersView
 	Troubles  []trouble
 	Charts    []chart
+	History   readerChartsView
 	Topic     string // that has its messages
 	Letters   bool   // its messages are dead letters
 	Messages  []messageRow
@@ -96,6 +97,7 @@ func queuePage(q *request) (any, string, error) {
 	v := &queueView{queueRow: queueRow{name, countQueue(q.Context(), q.broker, d.Ref()), q.deadLettersOf(d.Ref())[0]},
 		Topic: d.Ref().Queue, Command: queueCommand("stats", d.Ref())}
 	v.Producers = producersOf(q, d.Ref().Queue)
+	v.History = queueCharts(q, d.Ref())
 	series, err := q.broker.History(q.Context(),
 		api.HistoryRequest{Type: api.ResourceTopic, Name: d.Ref().Queue, Points: api.HistoryPoints})
 	if err != nil {

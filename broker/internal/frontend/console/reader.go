@@ -71,7 +71,7 @@ func protocolPageOf(r readerRow) readerAnchor {
 	case readers.Queue, readers.JMSSubscription:
 		return readerAnchor{Text: "View queue", Link: link("/queue", "name", r.Name)}
 	case readers.MQTTSession:
-		return readerAnchor{Text: "View session", Link: link("/mqtt", "find", r.Name)}
+		return readerAnchor{Text: "View session", Link: link("/mqtt/session", "client", r.Name)}
 	case readers.PulsarSubscription, readers.PulsarReader:
 		return readerAnchor{Text: "View Pulsar consumers", Link: link("/pulsar", "topic", r.Topic)}
 	}

@@ -19,6 +19,7 @@ import (
 type Service struct {
 	host    *module.Host
 	route   *route.Router
+	survey  *survey
 	sources []module.ReaderSource
 }
 

@@ -39,7 +39,8 @@ func (m *Module) Open(h *module.Host) {
 	m.host = h
 	m.survey = &survey{route: h.Route, cursors: h.Modules.Cursors}
 	core := []module.ReaderSource{queueSource{h, m.survey}, groupSource{h.Groups}}
-	m.service = &Service{host: h, route: h.Route, sources: append(core, h.Modules.ReaderSources()...)}
+	m.service = &Service{host: h, route: h.Route, survey: m.survey,
+		sources: append(core, h.Modules.ReaderSources()...)}
 	m.gauges = &gauges{survey: m.survey, router: h.Modules.DeadLetterRouter, metrics: h.Metrics,
 		wanted: make(chan struct{}, 1)}
 	h.Metrics.LookAtBacklogs(m.gauges.look)
