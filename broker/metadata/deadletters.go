@@ -35,6 +35,11 @@ func (s *State) MayGetDeadLetters(topic string) bool {
 			}
 		}
 	}
+	return s.GetsDeadLettersOfGroups(topic)
+}
+
+// GetsDeadLettersOfGroups reports whether the settings of a group or subscription name a topic as a dead-letter topic.
+func (s *State) GetsDeadLettersOfGroups(topic string) bool {
 	return s.tables().deadLetterUses.At(topic) > 0
 }
 

@@ -51,6 +51,7 @@ type InputsRequest struct{ Topic string }
 // Inputs has what the brokers write to a topic because of settings. It leaves out the bindings of exchanges.
 type Inputs struct {
 	// DeadLetters has up to ListMax queues and subscriptions whose settings name the topic as their dead-letter topic.
+	// Of the subscriptions that inherit the setting from their queue, it has those that are queues themselves.
 	DeadLetters Directory
 	// StoresMQTT is set if the topic stores MQTT messages by their topic names.
 	StoresMQTT bool

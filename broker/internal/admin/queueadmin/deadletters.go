@@ -65,7 +65,7 @@ func DescribeDeadLetters(ctx context.Context, b api.Broker, refs []api.QueueRef)
 	if len(refs) > DescribedMax {
 		return nil, api.Errorf(api.CodeInvalidRequest, "a request can name at most %d queues", DescribedMax)
 	}
-	all, err := findRoutes(ctx, b)
+	all, err := findRoutes(ctx, b, refs)
 	if err != nil {
 		return nil, err
 	}
@@ -78,9 +78,10 @@ func DescribeDeadLetters(ctx context.Context, b api.Broker, refs []api.QueueRef)
 			return nil, err
 		}
 		list := sources[ref]
-		out[i] = DeadLetters{Sources: list[:min(len(list), sourcesMax)], SourceCount: len(list), Incomplete: all.incomplete}
+		out[i] = DeadLetters{Sources: list[:min(len(list), sourcesMax)], SourceCount: len(list) + all.unlisted[ref],
+			Incomplete: all.incomplete}
 		for _, topic := range from.targets {
-			target := Target{Topic: topic, IsQueue: all.queues[api.QueueRef{Queue: topic}], Messages: -1}
+			target := Target{Topic: topic, IsQueue: all.addQueue(ctx, b, api.QueueRef{Queue: topic}), Messages: -1}
 			if t := counter.tallyOf(ctx, topic, target.IsQueue); t != nil {
 				target.Messages, target.AtLeast = t.from(ref, from.amqpName), t.partial
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/readers"
 )
 
 const (
@@ -29,11 +30,13 @@ type route struct {
 	targets  []string // sorted; routes may share the slice
 }
 
-// routes has what the caller can see of the cluster's dead-letter routes.
+// routes has what the caller can see of the dead-letter routes from and to some queues.
 type routes struct {
 	bySource map[api.QueueRef]route
-	// queues has the queues, and the subscriptions that have a topic of their own. The value is true for a queue.
+	// queues has the queues and subscriptions whose settings have been read. The value is true for a queue.
 	queues map[api.QueueRef]bool
+	// unlisted counts the sources of a queue that bySource lacks, because there are too many.
+	unlisted map[api.QueueRef]int
 	// incomplete says that the routes through dead-letter exchanges are missing.
 	incomplete bool
 }
@@ -41,27 +44,18 @@ type routes struct {
 // findRoutes reads the three places that define routes. The settings of a queue hold Flotilla's dead-letter topic and
 // the redrive policy of SQS. Those of a subscription hold the dead-letter policy of Pub/Sub. The AMQP topology holds the
 // dead-letter exchanges of AMQP and JMS queues.
-func findRoutes(ctx context.Context, b api.Broker) (routes, error) {
-	r := routes{bySource: map[api.QueueRef]route{}, queues: map[api.QueueRef]bool{}}
-	subscriptions, err := b.ListSubscriptions(ctx)
-	if err != nil {
-		return r, err
-	}
-	for _, s := range subscriptions {
-		if s.Topic != "" && s.Settings[deadLetterSetting] != "" {
-			ref := api.QueueRef{Queue: s.Topic, Subscription: s.Name}
-			r.queues[ref] = false
-			r.bySource[ref] = route{targets: []string{s.Settings[deadLetterSetting]}}
+//
+// It reads only the settings that concern refs, because a cluster can have 100,000 subscriptions.
+func findRoutes(ctx context.Context, b api.Broker, refs []api.QueueRef) (routes, error) {
+	r := routes{bySource: map[api.QueueRef]route{}, queues: map[api.QueueRef]bool{}, unlisted: map[api.QueueRef]int{}}
+	for _, ref := range refs {
+		if !r.addQueue(ctx, b, ref) && ref.Subscription != "" {
+			r.addSubscription(ctx, b, ref)
 		}
 	}
-	queues, err := b.ListQueues(ctx)
-	if err != nil {
-		return r, err
-	}
-	for _, q := range queues {
-		r.queues[q.Ref()] = true
-		if q.DeadLetter != "" {
-			r.bySource[q.Ref()] = route{targets: []string{q.DeadLetter}}
+	for _, ref := range refs {
+		if err := r.addSources(ctx, b, ref); err != nil {
+			return r, err
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, topologyWait)
@@ -70,6 +64,59 @@ func findRoutes(ctx context.Context, b api.Broker) (routes, error) {
 	r.incomplete = err != nil
 	r.addExchanges(&d)
 	return r, nil
+}
+
+// addQueue reports whether ref is a queue that the caller may describe, and adds its route.
+func (r *routes) addQueue(ctx context.Context, b api.Broker, ref api.QueueRef) bool {
+	if isQueue, known := r.queues[ref]; known {
+		return isQueue
+	}
+	name := cmp.Or(ref.Subscription, ref.Queue)
+	if !may(b, api.OpDescribe, api.ResourceTopic, name) {
+		return false
+	}
+	q, err := b.DescribeQueue(ctx, name)
+	if err != nil || q.Ref() != ref { // routeOf reports why a queue cannot be described
+		return false
+	}
+	r.queues[ref] = true
+	if q.DeadLetter != "" {
+		r.bySource[ref] = route{targets: []string{q.DeadLetter}}
+	}
+	return true
+}
+
+// addSubscription adds the route of a subscription that is not a queue, or else that of the queue that it reads.
+func (r *routes) addSubscription(ctx context.Context, b api.Broker, ref api.QueueRef) {
+	if may(b, api.OpDescribe, api.ResourceGroup, ref.Subscription) {
+		s, err := b.DescribeSubscription(ctx, ref.Subscription)
+		if err == nil && s.Topic == ref.Queue && s.Settings[deadLetterSetting] != "" {
+			r.queues[ref] = false
+			r.bySource[ref] = route{targets: []string{s.Settings[deadLetterSetting]}}
+			return
+		}
+	}
+	r.addQueue(ctx, b, api.QueueRef{Queue: ref.Queue})
+}
+
+// addSources adds the queues and subscriptions whose settings name a queue as their dead-letter topic.
+func (r *routes) addSources(ctx context.Context, b api.Broker, target api.QueueRef) error {
+	if target.Subscription != "" || !may(b, api.OpDescribe, api.ResourceTopic, target.Queue) {
+		return nil
+	}
+	inputs, err := readers.InputsOf(ctx, b, target.Queue)
+	r.unlisted[target] = int(inputs.DeadLetters.Omitted)
+	for _, e := range inputs.DeadLetters.Entries {
+		source := api.QueueRef{Queue: e.Topic}
+		if e.Kind != readers.Queue {
+			source.Subscription = e.Name
+		}
+		if _, known := r.queues[source]; !known && e.Topic != "" {
+			r.queues[source] = e.Kind == readers.Queue || e.Kind == readers.Subscription
+			r.bySource[source] = route{targets: []string{target.Queue}}
+		}
+	}
+	return err
 }
 
 // addExchanges adds the queues that have a dead-letter exchange. The exchange replaces a dead-letter topic, which stays
@@ -82,6 +129,9 @@ func (r *routes) addExchanges(d *mq.Definitions) {
 			continue
 		}
 		ref := api.QueueRef{Queue: cmp.Or(q.Topic, q.Name.Topic()), Subscription: q.Subscription}
+		if q.Topic != "" {
+			r.queues[ref] = true
+		}
 		targets := graph.targetsOf(q)
 		if earlier := r.bySource[ref].targets; len(earlier) > 0 {
 			targets = slices.Compact(slices.Sorted(slices.Values(slices.Concat(earlier, targets))))

@@ -109,11 +109,8 @@ func (m *Service) DescribeInputs(ctx context.Context, req readers.InputsRequest)
 		StoresMQTT: topicrules.StoresMQTT(t.Name, t.Settings)}, nil
 }
 
-// deadLetterSources passes over the settings of all groups only for a topic that some setting names.
+// deadLetterSources passes over the settings of all groups only if one of them names the target.
 func deadLetterSources(s *metadata.State, target string) (d readers.Directory) {
-	if !s.MayGetDeadLetters(target) {
-		return d
-	}
 	add := func(topic string, kind readers.Kind, name string) {
 		if len(d.Entries) == readers.ListMax {
 			d.Omitted++
@@ -122,9 +119,18 @@ func deadLetterSources(s *metadata.State, target string) (d readers.Directory) {
 		d.Entries = append(d.Entries, readers.Entry{Topic: topic, Kind: kind, Name: name, Backlog: readers.Unknown})
 	}
 	for name, t := range s.DeadLetterSources(target) {
-		if isQueue(s, t) {
-			add(name, readers.Queue, name)
+		if !isQueue(s, t) {
+			continue
 		}
+		add(name, readers.Queue, name)
+		for sub := range s.SubscriptionQueues(t) {
+			if _, own := s.Group(sub.Name)[metadata.DeadLetterTopic]; !own { // it inherits the queue's setting
+				add(name, readers.Subscription, sub.Name)
+			}
+		}
+	}
+	if !s.GetsDeadLettersOfGroups(target) {
+		return d
 	}
 	for name, set := range s.AllGroups() {
 		if set[metadata.DeadLetterTopic] != target && set[metadata.ShareDeadLetter] != target {
