@@ -33,6 +33,9 @@ func pagePaths() []string {
 	}
 }
 
+// errRefused is the answer of a page whose feature is not configured, such as backups without an object store.
+var errRefused = errors.New("the request was refused")
+
 // detailLink finds the links to pages whose parameters only their list knows.
 var detailLink = regexp.MustCompile(`href="((/connection|/mqtt/session|/subject)\?[^"]+)"`)
 
@@ -45,6 +48,8 @@ func measurePages(ctx context.Context, base string, o options, out io.Writer) er
 		times, body, err := timePage(ctx, base+todo[0], o.rounds)
 		median, remark := times[len(times)/2], ""
 		switch {
+		case errors.Is(err, errRefused):
+			remark = "  (refused)"
 		case err != nil:
 			bad, remark = append(bad, todo[0]), "  FAILED: "+err.Error()
 		case median >= o.limit:
@@ -96,6 +101,8 @@ func get(ctx context.Context, url string) (string, error) {
 	body, err := io.ReadAll(resp.Body)
 	switch {
 	case err != nil:
+	case resp.StatusCode == http.StatusBadRequest:
+		err = errRefused
 	case resp.StatusCode != http.StatusOK:
 		err = fmt.Errorf("status %d", resp.StatusCode)
 	case strings.Contains(string(body), "this page cannot be shown"):

@@ -71,11 +71,11 @@ func (r *routes) addQueue(ctx context.Context, b api.Broker, ref api.QueueRef) b
 	if isQueue, known := r.queues[ref]; known {
 		return isQueue
 	}
-	name := cmp.Or(ref.Subscription, ref.Queue)
-	if !may(b, api.OpDescribe, api.ResourceTopic, name) {
+	hiddenGroup := ref.Subscription != "" && !may(b, api.OpDescribe, api.ResourceGroup, ref.Subscription)
+	if hiddenGroup || !may(b, api.OpDescribe, api.ResourceTopic, ref.Queue) {
 		return false
 	}
-	q, err := b.DescribeQueue(ctx, name)
+	q, err := b.DescribeQueue(ctx, cmp.Or(ref.Subscription, ref.Queue))
 	if err != nil || q.Ref() != ref { // routeOf reports why a queue cannot be described
 		return false
 	}

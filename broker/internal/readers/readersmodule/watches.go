@@ -53,7 +53,8 @@ func (w *watches) add(key metrics.ReaderKey) {
 	}
 }
 
-// leastNeeded returns the oldest watch of the tenant that has most, so that no tenant displaces the others. It needs mu.
+// leastNeeded returns the oldest watch of the tenant that has most, so that no tenant displaces the others.
+// It needs mu.
 func (w *watches) leastNeeded() metrics.ReaderKey {
 	counts := map[tenancy.Key]int{}
 	for key := range w.asked {
