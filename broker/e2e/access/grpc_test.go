@@ -78,6 +78,14 @@ var grpcWays = ways{listener: "grpc", in: []path{
 		}
 	}},
 }, out: []path{
+	{name: "ListMQTTRetained", kinds: anMQTTTopic, open: func(t *trial) func() {
+		return func() {
+			must(t.T, t.rootMQTT().publish(t.key, t.body, true))
+			page, err := pb.NewMQTTClient(t.grpc()).ListMQTTRetained(t.ctx, &pb.ListMQTTRetainedRequest{Filter: t.name + "/#"})
+			must(t.T, err)
+			t.receive(page, errWithheld)
+		}
+	}},
 	{name: "Read", kinds: aLog, open: func(t *trial) func() {
 		return func() { t.receive(pb.NewLogClient(t.grpc()).Read(t.ctx, &pb.ReadRequest{Topic: t.name, Decode: true})) }
 	}},

@@ -69,6 +69,14 @@ var consoleWays = ways{listener: "console", in: []path{
 			t.receive(page, errWithheld)
 		}
 	}},
+	{name: "retained messages", kinds: anMQTTTopic, open: func(t *trial) func() {
+		return func() {
+			must(t.T, t.rootMQTT().publish(t.key, t.body, true))
+			page, err := t.freshPage("/mqtt/retained?filter=" + url.QueryEscape(t.name+"/#"))
+			must(t.T, err)
+			t.receive(page, errWithheld)
+		}
+	}},
 }}
 
 // httpClient sends the user's requests to one listener.
