@@ -30,8 +30,8 @@ type DeadLetterTarget struct {
 	AtLeast bool `json:"atLeast,omitempty"`
 }
 
-// DescribeDeadLetters says, for each of some queues and subscriptions, where its dead letters go and how many are there,
-// and whose dead letters it gets. It receives no message.
+// DescribeDeadLetters says, for each of some queues and subscriptions, where its dead letters go and how many are
+// there, and whose dead letters it gets. It receives no message.
 func (a *Admin) DescribeDeadLetters(ctx context.Context, queues ...*Queue) (out []DeadLetters, _ error) {
 	for chunk := range slices.Chunk(queues, deadLetterQueuesPerCall) {
 		req := &pb.DescribeDeadLettersRequest{}

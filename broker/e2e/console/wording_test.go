@@ -26,10 +26,11 @@ var (
 	identifiers = []string{"broker", "partition", "offset", "version", "epoch", "qos", "id", "level", "factor"}
 	singulars   = []string{"ms", "is", "has", "was", "needs", "address", "process", "access"}
 	// destructive finds the commands that acknowledge, delete or skip something.
-	destructive = regexp.MustCompile(`flotilla (queue (receive|purge|drop)|\w+ (delete|reset|abort)\S*|.* --(yes|force))\b`)
-	labels      = regexp.MustCompile(`(?s)<label.*?</label>`)
-	formFields  = regexp.MustCompile(`<(input|select|textarea)\b[^>]*>`)
-	tables      = regexp.MustCompile(`(?s)<table.*?</table>`)
+	destructive = regexp.MustCompile(
+		`flotilla (queue (receive|purge|drop)|\w+ (delete|reset|abort)\S*|.* --(yes|force))\b`)
+	labels     = regexp.MustCompile(`(?s)<label.*?</label>`)
+	formFields = regexp.MustCompile(`<(input|select|textarea)\b[^>]*>`)
+	tables     = regexp.MustCompile(`(?s)<table.*?</table>`)
 )
 
 // testWordingOfAllPages follows the links from the first page, and from pages that have one of each thing. Of the pages

@@ -42,8 +42,8 @@ type routes struct {
 }
 
 // findRoutes reads the three places that define routes. The settings of a queue hold Flotilla's dead-letter topic and
-// the redrive policy of SQS. Those of a subscription hold the dead-letter policy of Pub/Sub. The AMQP topology holds the
-// dead-letter exchanges of AMQP and JMS queues.
+// the redrive policy of SQS. Those of a subscription hold the dead-letter policy of Pub/Sub. The AMQP topology holds
+// the dead-letter exchanges of AMQP and JMS queues.
 //
 // It reads only the settings that concern refs, because a cluster can have 100,000 subscriptions.
 func findRoutes(ctx context.Context, b api.Broker, refs []api.QueueRef) (routes, error) {
@@ -180,8 +180,8 @@ func newExchangeGraph(d *mq.Definitions) *exchangeGraph {
 	return g
 }
 
-// needsExactKey reports whether a binding passes only the messages whose routing key equals its own. Every other binding
-// counts as one that may pass a dead letter.
+// needsExactKey reports whether a binding passes only the messages whose routing key equals its own. Every other
+// binding counts as one that may pass a dead letter.
 func needsExactKey(exchangeType, key string) bool {
 	return exchangeType == "direct" || exchangeType == "topic" && !strings.ContainsAny(key, "*#")
 }

@@ -92,7 +92,8 @@ func planReset(ctx context.Context, b Broker, f form) (plan, error) {
 		p.row(fmt.Sprintf("%s/%d", r.Topic, r.Partition), from, strconv.FormatInt(int64(r.To), 10), effect)
 	}
 	p.Nothing = len(resets) == 0
-	p.Text = fmt.Sprintf("Group %s skips %s records and reads %s again.", f["group"], countOf(skipped), countOf(repeated))
+	p.Text = fmt.Sprintf("Group %s skips %s and reads %s again.", f["group"], plural(skipped, "record"),
+		countOf(repeated))
 	return p, nil
 }
 

@@ -139,8 +139,8 @@ func planGrow(ctx context.Context, b Broker, f form) (plan, error) {
 		return plan{}, err
 	}
 	return plan{
-		Text: fmt.Sprintf("Topic %s has %d partitions and gets %d more. This changes the key mapping.",
-			f["topic"], len(before.Partitions), int(total)-len(before.Partitions)),
+		Text: fmt.Sprintf("Topic %s has %s and gets %d more. This changes the key mapping.",
+			f["topic"], plural(len(before.Partitions), "partition"), int(total)-len(before.Partitions)),
 		Command: command("topic", "alter", f["topic"], "--partitions", f["partitions"]),
 	}, nil
 }
@@ -160,7 +160,8 @@ func planDelete(ctx context.Context, b Broker, f form) (plan, error) {
 		return plan{}, err
 	}
 	records, size, _ := addUp(d.Partitions)
-	p := plan{Text: fmt.Sprintf("Deletes topic %s permanently: %s records, %s.", d.Name, countOf(records), bytesOf(size)),
+	p := plan{Text: fmt.Sprintf("Deletes topic %s permanently: %s, %s.", d.Name, plural(records, "record"),
+		bytesOf(size)),
 		Command: command("topic", "delete", d.Name), Pins: form{"id": hex.EncodeToString(d.ID[:])}}
 	series, err := b.History(ctx, api.HistoryRequest{Type: api.ResourceGroup, Points: 1})
 	for _, s := range series {

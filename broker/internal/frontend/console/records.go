@@ -211,8 +211,8 @@ func (v *recordsView) browse(q *request) error {
 	case v.Find == "" && newest:
 		v.Note = "The records are large, so the newest ones may be missing here. Choose a partition, or an offset to begin at."
 	case v.Find != "":
-		v.Note = fmt.Sprintf("The search reached its limit after %s records. Select a partition and a start offset "+
-			"or time.", countOf(v.Scanned))
+		v.Note = fmt.Sprintf("The search reached its limit after %s. Select a partition and a start offset "+
+			"or time.", plural(v.Scanned, "record"))
 	}
 	return nil
 }

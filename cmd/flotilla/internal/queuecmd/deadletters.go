@@ -11,10 +11,10 @@ import (
 )
 
 // deadColumnHelp explains the columns of countHeads that concern dead letters.
-const deadColumnHelp = `DEAD counts the dead letters that come from the queue and are still in its dead-letter targets, or on
-their way there. It leaves out those of other queues that share a target. A + marks a lower bound,
-and a ? a target that cannot be read. DEAD LETTERS names the targets of a queue, and the sources of
-a dead-letter queue.`
+const deadColumnHelp = `DEAD counts the dead letters that come from the queue and are still in its
+dead-letter targets, or on their way there. It leaves out those of other queues that share a target.
+A + marks a lower bound, and a ? a target that cannot be read. DEAD LETTERS names the targets of a
+queue, and the sources of a dead-letter queue.`
 
 // namesShown is how many targets or sources a table cell names.
 const namesShown = 3
