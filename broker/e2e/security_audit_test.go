@@ -84,6 +84,7 @@ JoinGroup Heartbeat Storage/ListBackups Storage/DescribeStorage Storage/Describe
 Backups/ListBackupProgress
 MQTT/DescribeMQTTSession MQTT/ListMQTTRetained Inspection/DescribeDeadLetters Inspection/DescribeShards
 Inspection/ListPulsarSubscriptions
+Traces/TraceMessage Traces/ListBlockingTransactions Traces/PreviewRoute
 Mirrors/MirrorStatus Keys/ReadKey Keys/AppendKey
 LeaveGroup SyncGroup DescribeGroups ListGroups SASLHandshake ApiVersions InitProducerID OffsetForLeaderEpoch
 AddPartitionsToTxn AddOffsetsToTxn EndTxn TxnOffsetCommit DescribeACLs DescribeConfigs AlterReplicaLogDirs

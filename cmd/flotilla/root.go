@@ -122,6 +122,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 	root.AddCommand(
 		clustercmd.HealthCommand(a),
 		topiccmd.TopicCommand(a), recordcmd.ProduceCommand(a), recordcmd.ConsumeCommand(a), recordcmd.GetCommand(a),
+		topiccmd.TraceCommand(a),
 		queuecmd.QueueCommand(a), groupcmd.GroupCommand(a), groupcmd.TxnCommand(a), messagingcmd.MQTTCommand(a),
 		clustercmd.ClusterCommand(a), clustercmd.BackupCommand(a), clustercmd.TopCommand(a),
 		clustercmd.KubernetesCommand(a), clustercmd.ConnectionCommand(a),

@@ -44,6 +44,7 @@ var layers = []layer{
 	{"contracts", slices.Concat([]string{"broker/api/...", "broker/properties"}, within(internal, features...),
 		within(internal, "ops/...", "catalog", "base/pool/...", "admin/queueadmin", "load/hotspots", "mq/importedhash",
 			"mq/mqadmin", "mq/selector", "pulsar/stored", "pulsar/wire", "schemas/payloads", "streams/shard",
+			"admin/routes",
 			"pulsar/avro", "tenancy/tenantapi", "server/preauth", "server/readiness", "streamsgroup")), "proto base"},
 	// The core is the broker without its features: metadata, replicas, records, groups, queues and security.
 	{"core", append(within(internal, "leaders", "migrate", "module/...", "replicated"), "broker/*/...",

@@ -38,6 +38,10 @@ func TestReaders(t *testing.T) {
 		{"pause of pollers", testPauseOfPollers},
 		{"pause of AMQP consumers", testPauseOfAMQP},
 		{"JMS subscription", testJMSSubscription},
+		{"trace of all kinds", testTraceOfAllKinds},
+		{"trace of a queue", testTraceOfQueue},
+		{"trace of AMQP", testTraceOfAMQP},
+		{"trace of transactions", testTraceOfTransactions},
 		{"gauges", testGauges}, // stops a broker
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -20,6 +20,8 @@ type ReaderSource interface {
 	Readers(context.Context, ReaderQuery) (readers.List, error)
 	// AlterReader changes a reader that Readers has listed, or returns the result of readers.Refuse.
 	AlterReader(context.Context, ReaderChange) error
+	// TraceMessage fills in the state of one message for readers that this source was the first to list.
+	TraceMessage(context.Context, MessageQuery) error
 }
 
 // ReaderQuery selects readers of a topic.
@@ -63,6 +65,9 @@ func (NoReaders) ReaderKinds() []readers.Kind { return nil }
 func (NoReaders) Readers(context.Context, ReaderQuery) (readers.List, error) {
 	return readers.List{}, nil
 }
+
+// TraceMessage is never asked about a reader.
+func (NoReaders) TraceMessage(context.Context, MessageQuery) error { return nil }
 
 // AlterReader refuses all changes.
 func (NoReaders) AlterReader(_ context.Context, c ReaderChange) error {

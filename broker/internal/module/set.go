@@ -22,6 +22,7 @@ type Set struct {
 	KeyPlacer        KeyPlacer
 	Cursors          Cursors
 	DeadLetterRouter DeadLetterRouter
+	Dispatcher       Dispatcher
 
 	modules      []Module
 	services     map[string]func(*replicas.Replica) service.Service // by State.Topic
@@ -32,7 +33,7 @@ type Set struct {
 func NewSet(modules []Module) *Set {
 	s := &Set{Validator: only[Validator](modules), KeyPlacer: only[KeyPlacer](modules), modules: modules,
 		Cursors: only[Cursors](modules), DeadLetterRouter: only[DeadLetterRouter](modules),
-		services: map[string]func(*replicas.Replica) service.Service{}}
+		Dispatcher: only[Dispatcher](modules), services: map[string]func(*replicas.Replica) service.Service{}}
 	for _, m := range modules {
 		s.claim(m.State())
 	}

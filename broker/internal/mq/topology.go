@@ -297,6 +297,8 @@ type Directory interface {
 	Route(ctx context.Context, vhost string, m *Message, internal bool, to []Destination) ([]Destination, error)
 	// Trace is Route, and also reports whether the message passes TopicExchange.
 	Trace(ctx context.Context, vhost string, m *Message, internal bool, to []Destination) ([]Destination, Passage, error)
+	// Explain is Trace for a message that is not published. It changes nothing, and adds its hops to p.
+	Explain(ctx context.Context, vhost string, m *Message, internal bool, p *Preview) ([]Destination, Passage, error)
 	// Remove deletes an auto-delete queue that lost its last consumer, or a queue that has expired.
 	Remove(context.Context, *Queue) error
 	// Alive reports whether the lease of an owner's broker still holds.

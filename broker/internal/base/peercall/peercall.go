@@ -213,6 +213,18 @@ const (
 	RecoveryPrepare = 0x0D83
 )
 
+// Traces of messages, and previews of their routes.
+const (
+	TraceQueues        = 0x0C70
+	TraceTransactions  = 0x0C71
+	TracePulsar        = 0x0C72
+	TraceMQTT          = 0x0C73
+	TraceHolders       = 0x0C74
+	TraceStreams       = 0x0C75
+	TraceStoredMatches = 0x0C76
+	TraceLiveMatches   = 0x0C77
+)
+
 // The state inside partitions that mirrors copy.
 const (
 	MirrorQueues    = 0x0660
@@ -352,6 +364,14 @@ var names = map[uint16]string{
 	MQTTImport:            "mqtt.import",
 	MQTTLiveSubscriber:    "mqtt.live-subscriber",
 	ReadersMQTT:           "readers.mqtt",
+	TraceQueues:           "trace.queues",
+	TraceTransactions:     "trace.transactions",
+	TracePulsar:           "trace.pulsar",
+	TraceMQTT:             "trace.mqtt",
+	TraceHolders:          "trace.holders",
+	TraceStreams:          "trace.streams",
+	TraceStoredMatches:    "trace.stored-matches",
+	TraceLiveMatches:      "trace.live-matches",
 	PulsarAlter:           "pulsar.alter",
 	PulsarDescribe:        "pulsar.describe",
 	PulsarSkipTo:          "pulsar.skip-to",

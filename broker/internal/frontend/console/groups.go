@@ -141,7 +141,8 @@ func groupPage(q *request) (any, string, error) {
 	for i := range v.Members {
 		byMember[v.Members[i].MemberID] = &v.Members[i]
 	}
-	stuck := map[string]*trouble{}
+	stuck, blocked := map[string]*trouble{}, blockersOf(q, d.Offsets)
+	v.Stuck = blocked.troubles(d.Offsets)
 	for _, o := range d.Offsets {
 		v.Lag, v.Time = v.Lag+max(o.Lag, 0), max(v.Time, o.LagTime)
 		m := byMember[o.MemberID]
@@ -150,7 +151,7 @@ func groupPage(q *request) (any, string, error) {
 		}
 		m.Lag, m.Time = m.Lag+max(o.Lag, 0), max(m.Time, o.LagTime)
 		quiet := quietFor(&m.GroupMember, &o, time.Now())
-		if quiet < stuckAfter {
+		if _, waits := blocked.at(&o); waits || quiet < stuckAfter {
 			continue
 		}
 		t := stuck[m.MemberID]

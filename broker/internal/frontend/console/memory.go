@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"net/http"
+	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
@@ -39,7 +40,7 @@ func parseForm(r *http.Request, memory *server.Account) error {
 
 // look gathers the data of a page. Pages that read records wait their turn.
 func (b budgets) look(ctx context.Context, p page, q *request) (data any, title string, err error) {
-	if b.scans != nil && (p.template == "records" || p.template == "queue" || p.template == "mqtt-retained") {
+	if b.scans != nil && slices.Contains([]string{"records", "record", "queue", "mqtt-retained"}, p.template) {
 		n := b.scans.Clamp(scanBytes / 2)
 		if err := b.scans.Reserve(ctx, n, lookTimeout/2); err != nil {
 			return nil, "", err

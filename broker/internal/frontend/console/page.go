@@ -44,6 +44,8 @@ var pages = []page{
 	{path: "/schemas", title: "Schemas", tab: "/topics", template: "schemas", look: schemasPage},
 	{path: "/subject", title: "Subject", tab: "/topics", template: "subject", look: subjectPage},
 	{path: "/records", title: "Records", tab: "/records", template: "records", look: recordsPage},
+	{path: "/record", title: "Record", tab: "/records", template: "record", look: recordPage},
+	{path: "/route", title: "Routing dry run", tab: "/route", template: "route", look: routePage},
 	{path: "/groups", title: "Groups", tab: "/groups", template: "groups", every: 5 * time.Second, look: groupsPage},
 	{path: "/group", title: "Group", tab: "/groups", template: "group", every: 2 * time.Second, look: groupPage},
 	{path: "/queues", title: "Queues", tab: "/queues", template: "queues", every: 5 * time.Second, look: queuesPage},

@@ -79,6 +79,7 @@ type messageRow struct {
 	Key, Value content
 	State      string
 	Deliveries int
+	Links      messageLinks
 }
 
 const (
@@ -120,6 +121,7 @@ func queuePage(q *request) (any, string, error) {
 		})
 		v.Letters = v.Letters || d.Topic == "" && queueadmin.Source(&m) != ""
 	}
+	linkMessages(q, d.Ref(), list, v.Messages)
 	switch {
 	case v.Letters:
 		v.Troubles = append(v.Troubles, trouble{

@@ -145,6 +145,7 @@ func newServer(front *server.Server, opts Options) *Server {
 	pb.RegisterMQTTServer(g, mqttService{})
 	pb.RegisterReadersServer(g, readersService{})
 	pb.RegisterConnectionsServer(g, connectionsService{})
+	pb.RegisterTracesServer(g, tracesService{})
 	pb.RegisterTenantsServer(g, tenantsService{})
 	pb.RegisterSchemasServer(g, schemasService{})
 	pb.RegisterSecurityServer(g, &securityService{})

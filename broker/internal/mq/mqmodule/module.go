@@ -3,6 +3,7 @@
 //	module.go      the parts, and the order in which they start and stop
 //	state.go       what backups, mirrors, tenants and partition growth need to know of queues
 //	readers.go     the consumers of queues, and the queues that get dead letters
+//	trace.go       who holds a message, and where its dead letter goes
 //	streams.go     what goes to package stream instead of the dispatcher
 //	users.go       users with their tags and permissions
 //	passwords.go   the credentials of those users
@@ -77,6 +78,7 @@ func (m *Module) Start() {
 	m.dispatcher.Serve()
 	m.committer.Serve()
 	m.streams.Serve()
+	m.serveTraces()
 	m.topology.Start()
 	m.host.RunWhenReady("stream consumers", m.streams.Watch)
 	m.host.RunWhenReady("retention policies", m.retention.Run)

@@ -21,6 +21,7 @@ type operations struct {
 	mq.Metering
 	mq.UserLimits
 	mqadmin.Users
+	mq.Previewing
 }
 
 var _ mqadmin.Checker = (*operations)(nil)
@@ -31,7 +32,7 @@ func (m *Module) Operations() any { return m.operations() }
 func (m *Module) operations() *operations {
 	consumers := consuming{m.dispatcher, m.streams, m.topology}
 	return &operations{m.topology, m.topology, m.topology, m.topology, m.publisher, consumers, m.committer,
-		m.topology, m.topology, users{m.host, m.topology}}
+		m.topology, m.topology, users{m.host, m.topology}, m.publisher}
 }
 
 // CheckDefinition implements mqadmin.Checker.

@@ -13,6 +13,9 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/readers"
 )
 
+// noTag names the stream consumers that have no tag.
+const noTag = "(no tag)"
+
 // ReaderKinds are those that AMQP and JMS clients consume from.
 func (*Module) ReaderKinds() []readers.Kind {
 	return []readers.Kind{readers.Queue, readers.JMSSubscription, readers.Subscription, readers.StreamConsumer}
@@ -52,7 +55,7 @@ func (m *Module) addStreamConsumers(ctx context.Context, query module.ReaderQuer
 	}
 	clients := map[string]int64{}
 	for _, c := range byTopic[query.Topic.Name] {
-		if tag := cmp.Or(c.Tag, "(no tag)"); query.Selects(tag) {
+		if tag := cmp.Or(c.Tag, noTag); query.Selects(tag) {
 			clients[tag]++
 		}
 	}

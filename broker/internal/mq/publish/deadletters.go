@@ -129,13 +129,8 @@ func (s *Service) routeDead(
 			continue
 		}
 		m = deadLetterOf(m, from, reason, s.cfg.Now())
-		routed := m
-		if m.Headers["CC"] != nil && (from.Settings.DeadLetterKey != nil || len(routingKeys(m)) == 1) {
-			routed = withHeaders(m)
-			delete(routed.Headers, "CC")
-		}
 		var via mq.Passage
-		to, via, err = s.cfg.Directory.Trace(ctx, from.Name.VHost, routed, true, to[:0])
+		to, via, err = s.cfg.Directory.Trace(ctx, from.Name.VHost, routedDeadLetter(m, from), true, to[:0])
 		if mq.RefusalOf(err) == mq.NotFound {
 			continue // the exchange is missing
 		} else if errors.Is(err, mq.ErrNoRoute) {
@@ -165,6 +160,15 @@ func (s *Service) routeDead(
 		}
 	}
 	return letters, outcomes, nil
+}
+
+// routedDeadLetter returns a dead letter without the header CC, if a dead-letter key has replaced the keys in it.
+func routedDeadLetter(m *mq.Message, from *mq.Queue) *mq.Message {
+	if m.Headers["CC"] != nil && (from.Settings.DeadLetterKey != nil || len(routingKeys(m)) == 1) {
+		m = withHeaders(m)
+		delete(m.Headers, "CC")
+	}
+	return m
 }
 
 // sendLetters starts to store at least one letter.

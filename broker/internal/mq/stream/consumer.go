@@ -40,6 +40,7 @@ type consumer struct {
 	unsettled, unwritten int
 	delivered, allowed   int64
 	returned             []mq.Token
+	sent                 map[int32]offsetRange // by partition, for traces
 	drains               []func()
 	afterDrain           *int64             // the total of an Allow during a drain
 	interrupt            context.CancelFunc // ends the current fetch
@@ -108,6 +109,7 @@ func (c *consumer) plan(interrupt context.CancelFunc) (list []mq.Delivery, credi
 		return nil, 0, 0, false
 	}
 	list, size := c.cursor.take(credit, room)
+	c.noteSent(list)
 	c.unsettled += len(list)
 	c.delivered += int64(len(list))
 	c.unwritten += size

@@ -28,11 +28,11 @@ func TestRoutingIsBounded(t *testing.T) {
 		f := newFixture(t)
 		b.Destination = "q"
 		f.bind(b, false)
-		_, _, err := f.routeByCopy(t.Context(), "/", message(b.Source, key, headers), false, nil)
+		_, _, err := f.routeByCopy(t.Context(), "/", message(b.Source, key, headers), false, nil, nil)
 		if mq.RefusalOf(err) != mq.PreconditionFailed || !strings.Contains(err.Error(), "steps") {
 			t.Errorf("%s: %v", name, err)
 		}
-		_, _, err = f.routeByCopy(t.Context(), "/", message(b.Source, key, headers), true, nil)
+		_, _, err = f.routeByCopy(t.Context(), "/", message(b.Source, key, headers), true, nil, nil)
 		if !errors.Is(err, mq.ErrNoRoute) {
 			t.Errorf("%s, as a dead letter: %v", name, err)
 		}

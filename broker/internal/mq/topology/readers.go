@@ -18,3 +18,18 @@ func (t *Topology) QueuesOfTopic(ctx context.Context, topic string) ([]*mq.Queue
 	queues := t.selectQueues(func(q queue) bool { return q.Topic == topic && !q.Stream })
 	return slices.DeleteFunc(queues, t.topicMissing), nil
 }
+
+// ConnectionHere describes a connection of this broker. It returns the zero value if that has closed.
+func (t *Topology) ConnectionHere(owner mq.Owner) mq.ConnectionInfo {
+	c := t.connectionOf(owner)
+	if c == nil || c.Describe == nil {
+		return mq.ConnectionInfo{}
+	}
+	return c.Describe()
+}
+
+func (t *Topology) connectionOf(owner mq.Owner) *connection {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.connections[owner]
+}

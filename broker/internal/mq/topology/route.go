@@ -42,7 +42,8 @@ type walk struct {
 	seen     map[any]struct{}    // exchanges and lists of bindings
 	queues   map[string]struct{} // the names in out
 	steps    int
-	unlockAt int // in steps
+	unlockAt int         // in steps
+	preview  *mq.Preview // nil unless the walk is for Explain
 
 	requestedDelay time.Duration // applies from a delayed-message exchange on
 
@@ -90,12 +91,19 @@ func (t *Topology) Route(
 func (t *Topology) Trace(
 	ctx context.Context, vhost string, m *mq.Message, internal bool, to []mq.Destination,
 ) ([]mq.Destination, mq.Passage, error) {
+	return t.trace(ctx, vhost, m, internal, to, nil)
+}
+
+// trace notes its hops in preview, unless that is nil.
+func (t *Topology) trace(
+	ctx context.Context, vhost string, m *mq.Message, internal bool, to []mq.Destination, preview *mq.Preview,
+) ([]mq.Destination, mq.Passage, error) {
 	if m.Exchange != "" {
 		if err := t.current(ctx, vhost); err != nil {
 			return to, mq.Passage{}, err
 		}
 	}
-	out, passage, err := t.routeByCopy(ctx, vhost, m, internal, to)
+	out, passage, err := t.routeByCopy(ctx, vhost, m, internal, to, preview)
 	if m.Exchange != "" && len(out) > len(to)+1 {
 		out = out[:len(to)+len(withoutStandbyQueues(t.route.Metadata.Latest(), out[len(to):]))]
 	}
@@ -103,11 +111,11 @@ func (t *Topology) Trace(
 }
 
 func (t *Topology) routeByCopy(
-	ctx context.Context, vhost string, m *mq.Message, internal bool, to []mq.Destination,
+	ctx context.Context, vhost string, m *mq.Message, internal bool, to []mq.Destination, preview *mq.Preview,
 ) ([]mq.Destination, mq.Passage, error) {
 	w := walks.Get().(*walk)
 	defer w.release()
-	w.topology, w.message, w.out, w.byName = t, m, to, m.Exchange == ""
+	w.topology, w.message, w.out, w.byName, w.preview = t, m, to, m.Exchange == "", preview
 	err := w.collectKeys()
 	if err == nil && !w.byName {
 		err = w.search(mq.Name{VHost: vhost, Name: m.Exchange}, internal)
@@ -189,6 +197,9 @@ func (w *walk) cross(h hop) {
 	w.advance(1)
 	x.matcher.match(w)
 	w.narrow(x)
+	if w.preview != nil {
+		w.explain(x)
+	}
 	for _, b := range w.candidates {
 		w.advance(1)
 		w.follow(b)
@@ -271,7 +282,7 @@ func (w *walk) first(object any) bool {
 // write to.
 func (w *walk) findByName(ctx context.Context, vhost string, deadLetter bool) error {
 	for _, key := range w.keys {
-		q, err := w.topology.findDestination(ctx, mq.Name{VHost: vhost, Name: key})
+		q, err := w.destination(ctx, mq.Name{VHost: vhost, Name: key})
 		if deadLetter && q.Queue != nil && mq.RefusalOf(err) == mq.PreconditionFailed {
 			continue
 		}

@@ -11,13 +11,13 @@ import (
 // As in RabbitMQ, each side's separator becomes the other's, and the other's own stays. So the MQTT topics a/b and a.b
 // have the same routing key.
 
-// routingKey returns false if an MQTT topic stays on its own side.
-func routingKey(topic string) (key string, ok bool) {
+// RoutingKey returns false if an MQTT topic stays on its own side.
+func RoutingKey(topic string) (key string, ok bool) {
 	return strings.ReplaceAll(topic, "/", "."), crosses(topic)
 }
 
-// topicName returns false if a routing key stays on its own side.
-func topicName(key string) (topic string, ok bool) {
+// TopicName returns false if a routing key stays on its own side.
+func TopicName(key string) (topic string, ok bool) {
 	return strings.ReplaceAll(key, ".", "/"), crosses(key)
 }
 

@@ -9,15 +9,15 @@ func TestNames(t *testing.T) {
 	for topic, key := range map[string]string{
 		"a/b": "a.b", "/a//": ".a..", "é/a*b": "é.a*b", strings.Repeat("x", 255): strings.Repeat("x", 255),
 	} {
-		if got, ok := routingKey(topic); !ok || got != key {
+		if got, ok := RoutingKey(topic); !ok || got != key {
 			t.Errorf("the topic %q has the key %q, %t", topic, got, ok)
 		}
-		if got, ok := topicName(key); !ok || got != topic {
+		if got, ok := TopicName(key); !ok || got != topic {
 			t.Errorf("the key %q has the topic %q, %t", key, got, ok)
 		}
 	}
-	key, _ := routingKey("a.b/c")
-	topic, _ := topicName("a.b/c")
+	key, _ := RoutingKey("a.b/c")
+	topic, _ := TopicName("a.b/c")
 	if key != "a.b.c" || topic != "a/b/c" {
 		t.Errorf("mixed separators give the key %q and the topic %q", key, topic)
 	}
@@ -25,8 +25,8 @@ func TestNames(t *testing.T) {
 		"", strings.Repeat("x", 256), "a.#", "a+", "a.*.b", "a/*", "$SYS/a", "$topic.orders", "a\n", "a\x00", "\u0085",
 		"\uffff", "\xff",
 	} {
-		_, toExchange := routingKey(name)
-		_, toMQTT := topicName(name)
+		_, toExchange := RoutingKey(name)
+		_, toMQTT := TopicName(name)
 		if toExchange || toMQTT {
 			t.Errorf("%.20q crosses", name)
 		}

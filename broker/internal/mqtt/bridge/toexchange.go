@@ -53,7 +53,7 @@ func VHost(tenant tenancy.Key) string { return tenant.Qualify(mq.DefaultVHost) }
 // backpressure until ctx ends. If it returns a retriable error, no queue has the message, and it does not call done.
 // Otherwise done gets nil, mqtt.ErrQueueRefused, or a retriable error, possibly within the call.
 func (b *Bridge) Forward(ctx context.Context, from Sender, m *mqtt.Message, done func(error)) error {
-	key, ok := routingKey(m.Topic)
+	key, ok := RoutingKey(m.Topic)
 	switch {
 	case !ok:
 		b.toExchange.unfit.Add(1)

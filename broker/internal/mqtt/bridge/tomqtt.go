@@ -36,7 +36,7 @@ func (b *Bridge) Destination(
 ) (mq.Destination, bool) {
 	set, now := b.cfg.Rules(), b.cfg.Now().UnixMilli()
 	c := &mqttCopy{bridge: b, tenant: tenancy.Of(vhost)}
-	topic, fits := topicName(m.RoutingKey)
+	topic, fits := TopicName(m.RoutingKey)
 	c.topic = topic
 	delayed := via.Delay > 0 || m.JMS != nil && m.JMS.Due > now // MQTT would deliver the message at once
 	to := set.Of(c.tenant).Route(topic)

@@ -94,6 +94,9 @@ func (s *Service) handleCalls() {
 	handle(s, methodDescribe, (*coordinator).onDescribe)
 	handle(s, methodDelete, (*coordinator).onDelete)
 	handle(s, methodReaders, (*coordinator).onReaders)
+	handle(s, methodTrace, (*coordinator).onTrace)
+	handle(s, methodStoredMatches, (*coordinator).onStoredMatches)
+	methodLiveMatches.Handle(s.Route.Peers, s.onLiveMatches)
 	handle(s, methodStored, (*coordinator).onStored)
 	handle(s, methodTally, (*coordinator).onTally)
 }

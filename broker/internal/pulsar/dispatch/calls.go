@@ -46,6 +46,7 @@ func (s *Service) handleCalls() {
 		return describe(ctx, c)
 	}))
 	handle(s, methodSkipTo, (*leader).skipTo)
+	handle(s, methodTrace, (*leader).trace)
 }
 
 func handle[Req, Resp any](

@@ -28,24 +28,33 @@ func (l *leader) describe(ctx context.Context, _ struct{}) (pulsar.Stats, error)
 	}
 	err = l.controlled(func() error {
 		l.sweep()
-		keys := slices.SortedFunc(maps.Keys(l.subscriptions),
-			func(a, b key) int { return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.user, b.user)) })
-		seen := map[string]int{}
-		for _, k := range keys {
-			s := l.subscriptions[k]
-			seen[k.name]++
+		for name, s := range l.listed {
 			s.locked(func() {
 				stats := s.stats(offsets, s.consumers...)
-				stats.MarkDelete = s.markDelete(last)
-				if n := seen[k.name]; n > 1 { // a reader must not hide another subscription in the statistics
-					stats.Name = fmt.Sprintf("%s (%d)", k.name, n)
-				}
+				stats.Name, stats.MarkDelete = name, s.markDelete(last)
 				out.Subscriptions = append(out.Subscriptions, stats)
 			})
 		}
 		return nil
 	})
 	return out, err
+}
+
+// listed yields the subscriptions in order, with their names in the statistics. It needs l.control.
+func (l *leader) listed(yield func(string, *subscription) bool) {
+	keys := slices.SortedFunc(maps.Keys(l.subscriptions),
+		func(a, b key) int { return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.user, b.user)) })
+	seen := map[string]int{}
+	for _, k := range keys {
+		seen[k.name]++
+		name := k.name
+		if n := seen[k.name]; n > 1 { // a reader must not hide another subscription in the statistics
+			name = fmt.Sprintf("%s (%d)", k.name, n)
+		}
+		if !yield(name, l.subscriptions[k]) {
+			return
+		}
+	}
 }
 
 // markDelete equals the last entry's ID exactly if everything is acknowledged. Clients compare the two.

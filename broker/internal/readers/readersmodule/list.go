@@ -15,12 +15,13 @@ import (
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
-// Service implements readers.Operations.
+// Service implements readers.Operations and readers.Tracer.
 type Service struct {
 	host    *module.Host
 	route   *route.Router
 	survey  *survey
 	sources []module.ReaderSource
+	tracing chan struct{} // has an element for each trace that runs
 }
 
 // identity is equal for the entries of several sources that describe one reader.

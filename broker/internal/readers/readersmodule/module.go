@@ -10,6 +10,7 @@
 //	gauges.go  the backlogs in the metrics
 //	history.go, watches.go  the last hour of each reader
 //	directory.go            the readers of many topics at once
+//	trace.go                where one message is, with *_trace.go, transactions.go and deadletters.go
 package readersmodule
 
 import (
@@ -39,7 +40,7 @@ func (m *Module) Open(h *module.Host) {
 	m.host = h
 	m.survey = &survey{route: h.Route, cursors: h.Modules.Cursors}
 	core := []module.ReaderSource{queueSource{h, m.survey}, groupSource{h.Groups}}
-	m.service = &Service{host: h, route: h.Route, survey: m.survey,
+	m.service = &Service{host: h, route: h.Route, survey: m.survey, tracing: make(chan struct{}, tracesAtOnce),
 		sources: append(core, h.Modules.ReaderSources()...)}
 	m.gauges = &gauges{survey: m.survey, router: h.Modules.DeadLetterRouter, metrics: h.Metrics,
 		wanted: make(chan struct{}, 1)}
@@ -53,6 +54,7 @@ func (m *Module) Open(h *module.Host) {
 func (m *Module) Start() {
 	m.survey.serve()
 	m.history.serve()
+	m.service.serveTraces()
 	m.host.RunWhenReady("backlog gauges", m.gauges.run)
 	m.host.RunWhenReady("watched readers", m.history.watches.run)
 }

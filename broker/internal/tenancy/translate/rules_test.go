@@ -63,6 +63,7 @@ var untouched = strings.Fields(`
 	pulsar.Client pulsar.Stats pulsar.Consumer pulsar.Leader SubscribeRequest.Properties AlterRequest.Properties
 	streamsgroup.Task streamsgroup.Pair streamsgroup.Endpoint Subtopology.ID .Process
 	readers.Kind readers.Action Reader.OrderedAs ListRequest.Name readers.Filter clients.Producer
+	readers.State readers.Presence TraceRequest.Reader DeadLetter.Cause Holder.Consumer Holder.Address mq.Hop
 	pulsar.User pulsar.Action shard.Action Stream.Name Range.From .Next
 	.MemberID .InstanceID .ClientID .ClientHost .Rack .Protocol .ProtocolType .State .Regex .Reason .Documentation .Unset
 	FetchRequest.KafkaListener Metadata.ClusterID TopicSetting.Key ConfigValue.Key QueueDescription.Notes

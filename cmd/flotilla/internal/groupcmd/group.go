@@ -57,6 +57,7 @@ func groupDescribeCommand(a *cli.App) *cobra.Command {
 					return err
 				}
 				view := GroupToJSON(&g)
+				view.Blockers = findBlockers(cmd.Context(), admin, &g)
 				return a.Emit(view, func(w io.Writer) { WriteGroup(w, view) })
 			})
 		},

@@ -28,6 +28,7 @@ type (
 		Members      []groupMemberJSON `json:"members"`
 		Offsets      []groupOffsetJSON `json:"offsets"`
 		Type         string            `json:"type"`
+		Blockers     []blockerJSON     `json:"blockingTransactions,omitempty"`
 	}
 	groupMemberJSON struct {
 		MemberID         string               `json:"memberId"`
@@ -95,6 +96,7 @@ func WriteGroup(w io.Writer, g *GroupJSON) {
 			cli.Dash(o.MemberID))
 	}
 	offsets.Write(w)
+	writeBlockers(w, g.Blockers)
 }
 
 // compactPartitions shows "orders:0,1,5 users:2". The list is in order of topics.

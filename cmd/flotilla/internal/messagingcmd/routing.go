@@ -16,10 +16,11 @@ import (
 func RoutingCommand(a *cli.App) *cobra.Command {
 	return cli.GroupOf(&cobra.Command{
 		Use:     "routing",
-		Short:   "List AMQP exchanges, bindings, queues, connections and consumers",
+		Short:   "List AMQP exchanges, bindings, queues, connections and consumers, and preview routes",
 		Long:    "List what RabbitMQ (AMQP) clients use. Lists leave out what you may not describe.",
 		Example: "  flotilla routing queues\n  flotilla routing bindings --vhost shop",
 	},
+		routingPreviewCommand(a),
 		routingList(a, "exchanges", "List exchanges", (*client.Admin).ListExchanges,
 			"NAME TYPE DURABLE AUTO-DELETE INTERNAL ARGUMENTS", func(e client.Exchange) []any {
 				return []any{e.VHost, cmp.Or(e.Name, "(default)"), e.Type, e.Durable, e.AutoDelete, e.Internal,
