@@ -49,6 +49,18 @@ var consoleWays = ways{listener: "console", in: []path{
 	{name: "produce", kinds: aLog, open: func(t *trial) func() {
 		return func() { t.submit("/produce", url.Values{"topic": {t.name}, "value": {t.body}}) }
 	}},
+	{name: "test message to a queue", kinds: aQueue, open: func(t *trial) func() {
+		return func() { t.submit("/do", url.Values{"action": {"publish-queue"}, "queue": {t.name}, "value": {t.body}}) }
+	}},
+	{name: "test message to an exchange", kinds: anyAMQP, open: func(t *trial) func() {
+		return func() {
+			t.submit("/do", url.Values{"action": {"publish-exchange"}, "exchange": {t.exchange}, "routing-key": {t.key},
+				"value": {t.body}})
+		}
+	}},
+	{name: "test message to an MQTT topic", kinds: anMQTTTopic, open: func(t *trial) func() {
+		return func() { t.submit("/do", url.Values{"action": {"publish-mqtt"}, "topic": {t.key}, "value": {t.body}}) }
+	}},
 	{name: "redrive", kinds: aQueue, open: func(t *trial) func() {
 		t.createTopic(t.own, queueSettings)
 		must(t.T, errorOf(t.broker.AlterTopic(t.ctx,

@@ -228,7 +228,16 @@ func planPurge(ctx context.Context, b Broker, f form) (plan, error) {
 		Text: fmt.Sprintf("Purges %s of queue %s, including %s in flight.", plural(all, "message"), f["queue"],
 			countOf(c.Locked)),
 		Command: queueCommand("purge", d.Ref()), Nothing: all == 0,
+		State: fmt.Sprint(d.Ref(), topicIDs(b, d.Ref().Queue)),
 	}, nil
+}
+
+// topicIDs tells topics from earlier ones with the same names.
+func topicIDs(b Broker, names ...string) (ids [][16]byte) {
+	for _, t := range whole(b).Metadata(names).Topics {
+		ids = append(ids, t.ID)
+	}
+	return ids
 }
 
 func runPurge(ctx context.Context, b Broker, f form) (string, error) {
