@@ -29,7 +29,7 @@ type actionCase struct {
 	name    string
 	audited string   // the action of its audit event
 	fields  []string // pairs of names and values
-	// found returns further fields, whose values exist only at run time.
+	// found prepares what the action needs, and returns the fields whose values exist only at run time.
 	found func(suite) []string
 	// mayFail: a cluster of one broker without clients gives the action nothing to work on. The attempt is audited.
 	mayFail bool
@@ -39,7 +39,7 @@ type actionCase struct {
 func actionCases(mirrorSource string) []actionCase {
 	f := strings.Fields
 	password := []string{"password", actionSecret, "password-again", actionSecret}
-	reader := f("topic act-queue kind queue reader act-queue")
+	reader := f("topic act-queue kind subscription reader act-billing")
 	return []actionCase{
 		{name: "create-topic", audited: "CreateTopic", fields: f("topic act-log partitions 1")},
 		{name: "alter-topic", audited: "AlterTopic", fields: f("topic act-log settings retention.ms=3600000")},
@@ -51,10 +51,10 @@ func actionCases(mirrorSource string) []actionCase {
 		{name: "create-queue", audited: "CreateTopic", fields: f("queue act-queue partitions 1")},
 		{name: "publish-queue", audited: "ConsoleAction", fields: f("queue act-queue value v")},
 		{name: "publish-exchange", audited: "ConsoleAction", fields: f("routing-key act-queue value v headers a:b")},
-		{name: "pause-reader", audited: "AlterReader", fields: reader},
+		{name: "pause-reader", audited: "AlterReader", fields: reader, found: subscribeBilling},
 		{name: "resume-reader", audited: "AlterReader", fields: reader},
 		{name: "reset-reader", audited: "AlterReader", fields: slices.Concat(reader, f("to earliest"))},
-		{name: "delete-reader", audited: "AlterReader", fields: reader, mayFail: true},
+		{name: "delete-reader", audited: "AlterReader", fields: reader},
 		{name: "purge-queue", audited: "PurgeQueue", fields: f("queue act-queue")},
 		{name: "redrive", audited: "ConsoleAction", fields: f("queue act-queue.dead")},
 
@@ -99,6 +99,12 @@ func actionCases(mirrorSource string) []actionCase {
 		{name: "recommission", audited: "Recommission", fields: f("broker 1"), mayFail: true},
 		{name: "delete-topic", audited: "DeleteTopic", fields: f("topic act-log")},
 	}
+}
+
+func subscribeBilling(s suite) []string {
+	s.must(s.root().client().Subscription("act-queue", "act-billing").CreateAsQueue(s.Context(),
+		client.SubscriptionQueueSpec{}))
+	return nil
 }
 
 func onlyBackup(s suite) []string {

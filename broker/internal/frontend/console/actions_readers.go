@@ -146,7 +146,7 @@ func planOnReader(a readers.Action) func(context.Context, Broker, form) (plan, e
 			_, err := readers.Alter(ctx, b.(api.Broker), req)
 			return plan{}, err
 		}
-		p := plan{Command: readerCommand(req)}
+		p := plan{Command: readerCommand(req), State: fmt.Sprint(r.Kind, topicIDs(b, r.Topic))}
 		what := fmt.Sprintf("the %s %s of topic %s", r.Kind.Title(), r.Name, r.Topic)
 		if r.Backlog != readers.Unknown {
 			what += ", with its backlog of " + plural(r.Backlog, "message")

@@ -2,13 +2,13 @@
 // change them. It is a front end like the others, for people with a browser.
 //
 //	console.go   who is served, and which page a request is for
+//	operate.go, preview.go, jobs.go, audit.go   how actions run; actions_*.go has the actions
 //	session.go   logins
 //	page.go      how pages become HTML, and how often that is done
 //	menu.go      the two levels of the menu
 //	flow.go, flowrouting.go, flowgraph.go   the flow diagram: its facts, its exchanges and its layout
 //	readers.go, reader.go, readercharts.go  the lists of readers, the page of one, and its last hour
 //	chart.go, format.go   the last hour as a line; numbers as people read them
-//	operate.go   how an action is previewed and performed
 //
 // Each of the other files has the pages or the actions of one subject.
 //
