@@ -275,7 +275,7 @@ func (p *tab) queues(c *cluster) {
 	p.visit("/queue?name=mails")
 	p.sees("1 ready")
 	p.click("Purge")
-	p.sees("Purges 1 messages of queue mails")
+	p.sees("Purges 1 message of queue mails")
 	p.click("Purge queue")
 	p.sees("The queue is empty")
 	if n, err := c.client.Queue("mails").Count(ctx); err != nil || n.Ready != 0 {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
@@ -60,8 +61,9 @@ type DeadLetterSource struct {
 func (s DeadLetterSource) Name() string { return cmp.Or(s.Subscription, s.Queue) }
 
 // DescribeDeadLetters describes each of some queues and subscriptions. It receives nothing. It attributes a dead letter
-// by its headers, because several sources may share a target.
-func DescribeDeadLetters(ctx context.Context, b api.Broker, refs []api.QueueRef) ([]DeadLetters, error) {
+// by its headers, because several sources may share a target. The count of a large target that changes can be as old
+// as tallyBytes / rereadBytesPerSecond.
+func DescribeDeadLetters(ctx context.Context, b api.Broker, kept *Tallies, refs []api.QueueRef) ([]DeadLetters, error) {
 	if len(refs) > DescribedMax {
 		return nil, api.Errorf(api.CodeInvalidRequest, "a request can name at most %d queues", DescribedMax)
 	}
@@ -69,7 +71,7 @@ func DescribeDeadLetters(ctx context.Context, b api.Broker, refs []api.QueueRef)
 	if err != nil {
 		return nil, err
 	}
-	counter := letterCounter{b: b, tallies: map[string]*tally{}, bytesLeft: callBytes}
+	counter := letterCounter{b: b, kept: kept, now: time.Now(), tallies: map[string]*tally{}, bytesLeft: callBytes}
 	sources := all.sourcesOf(refs)
 	out := make([]DeadLetters, len(refs))
 	for i, ref := range refs {
@@ -133,8 +135,9 @@ func originOf(r *record.Record) origin {
 type tally struct {
 	byOrigin        map[origin]int64
 	messages, bytes int
-	bytesMax        int
 	partial         bool
+	extent          extent // of the target, just before it was read
+	readAt          time.Time
 }
 
 func (t *tally) from(ref api.QueueRef, amqpName string) int64 {
@@ -148,7 +151,7 @@ func (t *tally) from(ref api.QueueRef, amqpName string) int64 {
 var errTallyFull = errors.New("the count has reached its limit")
 
 func (t *tally) add(r *record.Record) error {
-	if t.messages == tallyMessages || t.bytes >= t.bytesMax {
+	if t.messages == tallyMessages || t.bytes >= tallyBytes {
 		return errTallyFull
 	}
 	t.byOrigin[originOf(r)]++
@@ -160,47 +163,93 @@ func (t *tally) add(r *record.Record) error {
 	return nil
 }
 
-// letterCounter reads each target at most once.
+// letterCounter serves one call, and looks at each target at most once.
 type letterCounter struct {
 	b         api.Broker
+	kept      *Tallies
+	now       time.Time
 	tallies   map[string]*tally
 	bytesLeft int
 }
 
 // tallyOf returns nil if the target cannot be read.
 func (c *letterCounter) tallyOf(ctx context.Context, topic string, isQueue bool) *tally {
-	t, known := c.tallies[topic]
-	if known || !may(c.b, api.OpRead, api.ResourceTopic, topic) {
-		return t
+	if _, known := c.tallies[topic]; !known && may(c.b, api.OpRead, api.ResourceTopic, topic) {
+		c.tallies[topic] = c.count(ctx, topic, isQueue)
 	}
-	t = &tally{byOrigin: map[origin]int64{}, bytesMax: min(tallyBytes, c.bytesLeft)}
-	err := c.read(ctx, topic, isQueue, t)
+	return c.tallies[topic]
+}
+
+// count reads a target unless it is empty or an earlier count still serves.
+func (c *letterCounter) count(ctx context.Context, topic string, isQueue bool) *tally {
+	found := c.b.Metadata([]string{topic}).Topics
+	if len(found) == 0 || len(found[0].Partitions) == 0 { // a missing target has no letters
+		return &tally{}
+	}
+	key, partitions := tallyKey{found[0].ID, isQueue}, int32(len(found[0].Partitions))
+	current, err := c.extentOf(ctx, topic, isQueue, partitions)
+	earlier := c.kept.get(key)
+	switch {
+	case err != nil:
+		return nil
+	case current.messages == 0:
+		c.kept.put(key, nil)
+		return &tally{}
+	case earlier != nil && earlier.serves(current, c.now):
+		return earlier
+	case c.bytesLeft <= 0: // a later call reads it, because the other targets then cost nothing
+		return cmp.Or(earlier, &tally{partial: true})
+	}
+	t := &tally{byOrigin: map[origin]int64{}, extent: current, readAt: c.now}
+	err = c.read(ctx, topic, isQueue, partitions, t)
 	c.bytesLeft -= t.bytes
-	t.partial = errors.Is(err, errTallyFull)
-	if err != nil && !t.partial {
-		t = nil
+	t.partial = err != nil
+	if t.partial && !errors.Is(err, errTallyFull) {
+		if t.bytes == 0 {
+			return nil
+		}
+		t.extent = extent{} // the read is repeated as after a change
 	}
-	c.tallies[topic] = t
+	if isQueue && !t.partial && int64(t.messages) != current.messages { // the queue has changed during the read
+		t.extent = extent{}
+	}
+	c.kept.put(key, t)
 	return t
 }
 
-func (c *letterCounter) read(ctx context.Context, topic string, isQueue bool, t *tally) error {
-	readPartition := c.fetch
+func (c *letterCounter) extentOf(ctx context.Context, topic string, isQueue bool, partitions int32) (extent, error) {
 	if isQueue {
 		n, err := c.b.CountMessages(ctx, api.QueueRef{Queue: topic})
-		if err != nil || n.Ready+n.Locked+n.Waiting+n.Later+n.Dead == 0 {
-			return err
+		return extent{n.Ready + n.Locked + n.Waiting + n.Later + n.Dead, n.Oldest.UnixMilli()}, err
+	}
+	var e extent
+	for p := range partitions {
+		tp := api.TopicPartition{Topic: topic, Partition: p}
+		first, err := c.b.ListOffsetAnywhere(ctx, tp, api.Position{Kind: api.PositionEarliest})
+		if err != nil {
+			return e, err
 		}
+		end, err := c.b.ListOffsetAnywhere(ctx, tp, api.Position{Kind: api.PositionLatest})
+		if err != nil {
+			return e, err
+		}
+		e.messages += record.Distance(first.Offset, end.Offset)
+		e.oldest += int64(first.Offset)
+	}
+	return e, nil
+}
+
+func (c *letterCounter) read(ctx context.Context, topic string, isQueue bool, partitions int32, t *tally) error {
+	readPartition := c.fetch
+	if isQueue {
 		readPartition = c.browse
 	}
-	for _, found := range c.b.Metadata([]string{topic}).Topics { // a missing target has no partitions, and so no letters
-		for p := range found.Partitions {
-			if t.bytes >= t.bytesMax {
-				return errTallyFull
-			}
-			if err := readPartition(ctx, api.TopicPartition{Topic: topic, Partition: int32(p)}, t); err != nil {
-				return err
-			}
+	for p := range partitions {
+		if t.bytes >= tallyBytes {
+			return errTallyFull
+		}
+		if err := readPartition(ctx, api.TopicPartition{Topic: topic, Partition: p}, t); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -246,7 +295,7 @@ func (c *letterCounter) fetch(ctx context.Context, tp api.TopicPartition, t *tal
 		switch {
 		case err != nil, read.Next >= read.Stable:
 			return err
-		case read.Next <= from, t.bytes >= t.bytesMax:
+		case read.Next <= from, t.bytes >= tallyBytes:
 			return errTallyFull
 		}
 		from = read.Next

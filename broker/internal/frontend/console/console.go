@@ -28,6 +28,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/admin/queueadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
@@ -106,6 +107,7 @@ type Console struct {
 	// catalog returns this broker's copy of the catalog, regardless of ACLs.
 	catalog func() catalog.Catalog
 	jobs    jobs
+	tallies queueadmin.Tallies
 }
 
 //go:embed static
@@ -195,6 +197,7 @@ type request struct {
 	oldest  *oldest
 	catalog func() catalog.Catalog
 	jobs    *jobs
+	tallies *queueadmin.Tallies
 }
 
 // admit finds out who asks. It answers those who have to log in first, and returns nil.
@@ -216,7 +219,8 @@ func (c *Console) admit(w http.ResponseWriter, r *http.Request) *request {
 	}
 	server.NoteRequest(server.ConnOf(r), who, "", r.UserAgent)
 	return &request{Request: r, who: who, mode: c.opts.Mode, oldest: &c.oldest, catalog: c.catalog, jobs: &c.jobs,
-		broker: c.opts.Access(api.Caller{Principal: who, ClientID: "console", Host: hostOf(r), Listener: Listener})}
+		broker:  c.opts.Access(api.Caller{Principal: who, ClientID: "console", Host: hostOf(r), Listener: Listener}),
+		tallies: &c.tallies}
 }
 
 func hostOf(r *http.Request) string { return server.HostOf(r.RemoteAddr) }

@@ -58,7 +58,7 @@ func (q *request) deadLettersOf(refs ...api.QueueRef) []deadLetters {
 	}
 	ctx, cancel := context.WithTimeout(q.Context(), deadLettersWait)
 	defer cancel()
-	list, _ := queueadmin.DescribeDeadLetters(ctx, b, refs) // after an error the entries stay unavailable
+	list, _ := queueadmin.DescribeDeadLetters(ctx, b, q.tallies, refs) // after an error the entries stay unavailable
 	for i, d := range list {
 		out[i] = deadLetters{DeadLetters: d}
 	}
@@ -127,6 +127,7 @@ func planRedrive(ctx context.Context, b Broker, f form) (plan, error) {
 		Text: fmt.Sprintf("Redrives %s of queue %s to %s. Each is sent as a new message.", plural(n, "message"),
 			f["queue"], to),
 		Command: command(words...), Nothing: n == 0,
+		State: fmt.Sprint(topicIDs(b, req.From.Queue)), // in a recreated queue, the offsets name other messages
 	}, nil
 }
 

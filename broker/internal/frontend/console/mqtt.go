@@ -176,7 +176,8 @@ func planDeleteMQTTSession(ctx context.Context, b Broker, f form) (plan, error) 
 		return plan{}, api.Errorf(api.CodePolicyViolation, "the session follows the mirror %s: delete it at the source",
 			d.Mirror)
 	}
-	p := plan{Command: mqttCommand("delete-sessions", d.ClientID), State: fmt.Sprintln(d.User, d.Connected),
+	// The state has the name, because a browser rewrites the line breaks in the fields of a form.
+	p := plan{Command: mqttCommand("delete-sessions", d.ClientID), State: fmt.Sprintln(d.ClientID, d.User, d.Connected),
 		Text: fmt.Sprintf("Deletes the session of %s with %s and its backlog.", d.ClientID,
 			plural(d.Subscriptions, "stored subscription"))}
 	if d.Connected {
@@ -213,7 +214,7 @@ func planDeleteRetained(ctx context.Context, b Broker, f form) (plan, error) {
 		return plan{}, api.Errorf(api.CodeInvalidRequest, "%.100q has no retained message that you may read", topic)
 	}
 	m := page.Messages[0]
-	p := plan{Command: mqttCommand("delete-retained", topic), State: m.Time.UTC().String() + string(m.Payload),
+	p := plan{Command: mqttCommand("delete-retained", topic), State: topic + m.Time.UTC().String() + string(m.Payload),
 		Text: "Deletes the retained message of " + topic + ". Current subscribers receive an empty message."}
 	p.Heads = []string{"Published", "Size", "Payload"}
 	p.row(timeOf(m.Time.UnixMilli()), bytesOf(int64(len(m.Payload))), contentOf(m.Payload).Short)

@@ -13,16 +13,21 @@ import (
 
 type inspectionService struct {
 	pb.UnimplementedInspectionServer
+	tallies *queueadmin.Tallies
 }
 
-func (inspectionService) DescribeDeadLetters(
+func newInspectionService() inspectionService {
+	return inspectionService{tallies: new(queueadmin.Tallies)}
+}
+
+func (s inspectionService) DescribeDeadLetters(
 	ctx context.Context, req *pb.DescribeDeadLettersRequest,
 ) (*pb.DescribeDeadLettersResponse, error) {
 	var refs []api.QueueRef
 	for _, q := range req.GetQueues() {
 		refs = append(refs, fromQueueRef(q))
 	}
-	list, err := queueadmin.DescribeDeadLetters(ctx, brokerOf(ctx), refs)
+	list, err := queueadmin.DescribeDeadLetters(ctx, brokerOf(ctx), s.tallies, refs)
 	if err != nil {
 		return nil, toStatus(err)
 	}

@@ -140,7 +140,7 @@ func newServer(front *server.Server, opts Options) *Server {
 	pb.RegisterQueueManagementServer(g, queueAdmin)
 	pb.RegisterAdminServer(g, &adminService{})
 	pb.RegisterClusterServer(g, &clusterService{stopping: front.Stopping})
-	pb.RegisterInspectionServer(g, inspectionService{})
+	pb.RegisterInspectionServer(g, newInspectionService())
 	pb.RegisterLoadServer(g, loadService{})
 	pb.RegisterMQTTServer(g, mqttService{})
 	pb.RegisterReadersServer(g, readersService{})

@@ -3,7 +3,6 @@ package queuecmd
 import (
 	"context"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/client"
@@ -11,10 +10,9 @@ import (
 )
 
 // deadColumnHelp explains the columns of countHeads that concern dead letters.
-const deadColumnHelp = `DEAD counts the dead letters that come from the queue and are still in its
-dead-letter targets, or on their way there. It leaves out those of other queues that share a target.
-A + marks a lower bound, and a ? a target that cannot be read. DEAD LETTERS names the targets of a
-queue, and the sources of a dead-letter queue.`
+const deadColumnHelp = `DEAD counts the dead letters that come from the queue and are still in its dead-letter targets, or on
+their way there. It leaves out those of other queues that share a target. DEAD LETTERS names the
+targets of a queue and the sources of a dead-letter queue, and says if DEAD is only a lower bound.`
 
 // namesShown is how many targets or sources a table cell names.
 const namesShown = 3
@@ -32,38 +30,36 @@ func (c countsJSON) cells(leading ...any) []any {
 	return append(leading, c.Ready, c.Locked, c.Waiting, c.deadCount(), cli.Since(cli.MillisOf(c.Oldest)), c.deadRoutes())
 }
 
-func (c countsJSON) deadCount() string {
-	n, partial, unknown := c.Dead, false, c.DeadLetters == nil || c.DeadLetters.Incomplete
+// deadCount is always a number, because scripts read its column. deadRoutes says when it is a lower bound.
+func (c countsJSON) deadCount() int64 {
+	n := c.Dead
 	if c.DeadLetters != nil {
 		for _, t := range c.DeadLetters.Targets {
 			n += max(t.Messages, 0)
-			partial = partial || t.AtLeast
-			unknown = unknown || t.Messages < 0
 		}
 	}
-	switch {
-	case unknown && n == 0:
-		return "?"
-	case unknown || partial:
-		return fmt.Sprintf("%d+", n)
-	}
-	return strconv.FormatInt(n, 10)
+	return n
 }
 
 func (c countsJSON) deadRoutes() string {
 	d := c.DeadLetters
 	if d == nil {
-		return "?"
+		return "not counted"
 	}
 	var targets, parts []string
+	partial := d.Incomplete
 	for _, t := range d.Targets {
 		targets = append(targets, t.Topic)
+		partial = partial || t.AtLeast || t.Messages < 0
 	}
 	if d.SourceCount > 0 {
 		parts = append(parts, "from "+firstNames(d.Sources, d.SourceCount))
 	}
 	if len(targets) > 0 {
 		parts = append(parts, "to "+firstNames(targets, len(targets)))
+	}
+	if partial {
+		parts = append(parts, "not all counted")
 	}
 	return cli.Dash(strings.Join(parts, "; "))
 }
