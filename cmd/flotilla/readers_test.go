@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
@@ -47,4 +48,30 @@ func TestReaderCommands(t *testing.T) {
 			t.Fatalf("%s: %+v; want code %d and %q", step.args, got, step.code, step.shows)
 		}
 	}
+	testGroupBehindTransaction(in)
+}
+
+func testGroupBehindTransaction(t *inputTest) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.topic("ledger")
+	t.exits(cli.ExitOK, "group", "reset-offsets", "auditors", "--topics", "ledger", "--to", "earliest", "--execute")
+	c, err := client.New(strings.Split(t.brokers, ","))
+	must(err)
+	defer c.Close()
+	p, err := c.NewProducer(client.WithTransactionalID("bookkeeper"))
+	must(err)
+	defer func() { must(p.Close(t.Context())) }()
+	tx, err := p.BeginTransaction(t.Context())
+	must(err)
+	must(p.Produce(t.Context(), &client.Record{Topic: "ledger", Value: []byte("open")}))
+	const line = "ledger/0: read_committed consumers wait at the last stable offset 0 for the transaction bookkeeper, open"
+	if got := t.exits(cli.ExitOK, "group", "describe", "auditors"); !strings.Contains(got.stdout, line) {
+		t.Errorf("group describe does not name the transaction: %+v", got)
+	}
+	must(tx.Abort(t.Context()))
 }

@@ -8,6 +8,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -15,6 +16,7 @@ import (
 
 func init() {
 	cases["trace of a record"] = testRecordPage
+	cases["trace of a tenant"] = testTenantTrace
 	cases["trace of a route"] = testRoutePage
 	cases["trace of an open transaction"] = testBlockedGroup
 }
@@ -57,6 +59,28 @@ func testRecordPage(s suite) {
 	if status, _ := root.get("/record?topic=trace-jobs&partition=0&offset=-1"); status != http.StatusBadRequest {
 		s.Errorf("a negative offset: status %d", status)
 	}
+}
+
+// The search must not take the default tenant's topic for the dead-letter topic of the same name.
+func testTenantTrace(s suite) {
+	s.c.CreateTopic("trace-own.dead", 1, 1)
+	owner := s.tenant("trace-shop")
+	admin, b := owner.client().Admin(), owner.broker()
+	s.ok(admin.CreateTopic(s.Context(), client.TopicSpec{Name: "trace-own.dead", Partitions: 1, ReplicationFactor: 1}))
+	s.ok(admin.CreateTopic(s.Context(), client.TopicSpec{Name: "trace-own", Partitions: 1, ReplicationFactor: 1,
+		Settings: map[string]string{"queue": "true", "queue.dead.letter.topic": "trace-own.dead"}}))
+	s.ok(b.SendMessages(s.Context(), "trace-own", []api.Message{{Value: []byte("of the shop")}}))
+	ref := api.QueueRef{Queue: "trace-own"}
+	got, err := b.ReceiveMessages(s.Context(),
+		api.ReceiveRequest{QueueRef: ref, Max: 1, Wait: brokertest.Patience, Lock: api.MaxLock})
+	if err != nil || len(got) != 1 {
+		s.Fatalf("received %v, %v", got, err)
+	}
+	s.ok(b.SettleMessages(s.Context(), ref,
+		[]api.Settlement{{Token: got[0].Token, Verb: api.SettleReject, Reason: "unreadable"}}))
+
+	owner.shows("/record?topic=trace-own&partition=0&offset=0", "of the shop", ">trace-own</a></th>",
+		">trace-own.dead 0@0</a> (unreadable)")
 }
 
 func testRoutePage(s suite) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -21,6 +22,7 @@ func TestMain(m *testing.M) { leaks.Main(m, leaks.OfBrokers()...) }
 func TestReaders(t *testing.T) {
 	c := brokertest.Start(t, brokertest.Options{AMQP: true, Tune: func(cfg *broker.Config) {
 		cfg.AutoBalanceLeaders, cfg.MetricsAddr = false, "127.0.0.1:0"
+		cfg.Compaction.Every = 100 * time.Millisecond
 		if err := cfg.SetOption("stomp-addr", "127.0.0.1:0"); err != nil {
 			t.Error(err)
 		}
@@ -41,6 +43,9 @@ func TestReaders(t *testing.T) {
 		{"trace of all kinds", testTraceOfAllKinds},
 		{"trace of a queue", testTraceOfQueue},
 		{"trace of AMQP", testTraceOfAMQP},
+		{"trace of a retry", testTraceOfRetry},
+		{"trace of an expired message", testTraceOfExpired},
+		{"trace of a compacted record", testTraceOfCompacted},
 		{"trace of transactions", testTraceOfTransactions},
 		{"gauges", testGauges}, // stops a broker
 	} {

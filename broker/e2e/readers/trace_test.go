@@ -136,6 +136,59 @@ func testTraceOfAMQP(s suite) {
 	}
 }
 
+// A message that comes back from a retry queue and is acknowledged has the content and the ID of its first dead letter.
+func testTraceOfRetry(s suite) {
+	ch := s.channel()
+	for from, to := range map[string]string{"retried": "retried.wait", "retried.wait": "retried"} {
+		s.ok(ch.QueueDeclare(from, true, false, false, false,
+			amqp.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": to}))
+	}
+	work, wait := s.consume(ch, "retried"), s.consume(ch, "retried.wait")
+	s.must(ch.Publish("", "retried", false, false, amqp.Publishing{MessageId: "one", Body: []byte("job")}))
+	s.must(next(s, work).Reject(false))
+	s.must(next(s, wait).Reject(false))
+	s.must(next(s, work).Ack(false))
+	s.awaitTrace("retried", 0, "", "retried dead-lettered")
+	s.awaitTrace("retried", 1, "", "retried done")
+}
+
+func testTraceOfExpired(s suite) {
+	s.c.CreateTopic("stale.dead", 1, 3, "queue", "true")
+	s.c.CreateTopic("stale", 1, 3, "queue", "true", "queue.expire.ms", "1", "queue.dead.letter.topic", "stale.dead")
+	s.c.Produce("stale", 0, "late")
+	if dead := s.awaitTrace("stale", 0, "", "stale dead-lettered").Readers[0].DeadLetter; dead.Cause != "expired" {
+		s.Errorf("the dead letter is %+v", dead)
+	}
+}
+
+func testTraceOfCompacted(s suite) {
+	s.c.CreateTopic("latest", 1, 3, "cleanup.policy", "compact", "segment.ms", "50", "min.cleanable.dirty.ratio", "0.01")
+	cl, err := client.New([]string{s.b.GRPCAddr()})
+	s.must(err)
+	defer cl.Close()
+	p, err := cl.NewProducer()
+	s.must(err)
+	defer func() { s.must(p.Close(s.Context())) }()
+	write := func(key string) {
+		s.must(p.Produce(s.Context(), &client.Record{Topic: "latest", Key: []byte(key), Value: []byte("x")}))
+	}
+	write("kept")
+	tp := client.TopicPartition{Topic: "latest"}
+	s.must(s.admin.CommitOffsets(s.Context(), "latest-group", map[client.TopicPartition]client.Commit{tp: {Offset: 0}}))
+	s.c.Eventually("compaction removes offset 1", func() error {
+		write("replaced") // only sealed segments are compacted, and an append seals an old one
+		trace, err := s.admin.TraceMessage(s.Context(), tp, 1, "")
+		if err == nil && trace.Presence != "compacted" {
+			return fmt.Errorf("%+v", trace)
+		}
+		return err
+	})
+	s.awaitTrace("latest", 1, "", "latest-group skipped")
+	if trace := s.awaitTrace("latest", 0, "", "latest-group waiting"); trace.Presence != "stored" {
+		s.Errorf("the only record of its key: %+v", trace)
+	}
+}
+
 func testTraceOfTransactions(s suite) {
 	s.c.CreateTopic("ledger", 1, 3)
 	s.must(s.b.SeekQueue(s.Context(), api.QueueRef{Queue: "ledger", Subscription: "ledger-share"},

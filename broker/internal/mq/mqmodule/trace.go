@@ -13,6 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/publish"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/stream"
 	"github.com/flotilla-log/flotilla/broker/internal/readers"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -197,13 +198,18 @@ func (m *Module) addSearches(ctx context.Context, r *module.Traced, q *mq.Queue,
 }
 
 // matchDeadLetter compares the content, because the dead letter of an exchange does not name its message's offset.
+// A message that has returned through a retry queue has the content of its earlier dead letters, but not fewer deaths.
 func matchDeadLetter(from mq.Name, original *mq.Message, storedMs int64) func(*record.Record) (string, bool) {
 	const clockSlackMs = 1000
+	earlierDeaths := publish.DeathsIn(original, from.Name)
 	return func(r *record.Record) (string, bool) {
 		if r.Timestamp+clockSlackMs < storedMs || !bytes.Equal(r.Value, original.Body) {
 			return "", false
 		}
 		dead := mq.FromRecord(from, r)
+		if publish.DeathsIn(dead, from.Name) <= earlierDeaths {
+			return "", false
+		}
 		queue, _ := dead.Headers["x-last-death-queue"].(string)
 		reason, _ := dead.Headers["x-last-death-reason"].(string)
 		return reason,

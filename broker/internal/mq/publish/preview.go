@@ -44,3 +44,14 @@ func (s *Service) DeadLetterQueues(ctx context.Context, from *mq.Queue, m *mq.Me
 	}
 	return queues, err
 }
+
+// DeathsIn returns how often a message has been dead-lettered from a queue, by the history that brokers have written.
+func DeathsIn(m *mq.Message, queue string) (n int64) {
+	for _, v := range deaths(m) {
+		if death := v.(mq.Table); death["queue"] == queue {
+			count, _ := mq.Integer(death["count"])
+			n += count
+		}
+	}
+	return n
+}

@@ -22,10 +22,15 @@ func (s groupSource) TraceMessage(ctx context.Context, q module.MessageQuery) er
 		}
 		g.Go(func() error {
 			d, err := s.groups.DescribeGroup(ctx, r.Name)
-			if err == nil {
+			switch {
+			case err == nil:
 				describeCommit(r, &d, q)
+			case api.CodeOf(err) == api.CodeUnknownGroup: // the error names the group, which the caller may not see
+				r.Set(readers.Undetermined, "The group was deleted during the trace.")
+			default:
+				return err
 			}
-			return err
+			return nil
 		})
 	}
 	return g.Wait()

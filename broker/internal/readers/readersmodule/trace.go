@@ -258,6 +258,8 @@ func applyPresence(r *module.Traced, p readers.Presence) {
 	case !p.HasRecord() && pending:
 		r.Progress = readers.Progress{Kind: r.Kind, Name: r.Name}
 		r.Set(readers.Skipped, "The record was removed from the log before the reader had finished with it.")
+	case !p.HasRecord() && r.State == readers.Done:
+		r.Reason += " The record may also have been removed from the log before the reader got it."
 	case p == readers.Aborted && group:
 		r.Reason += committedOnly + "they skip the message."
 	case p == readers.Aborted:
