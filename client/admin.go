@@ -162,7 +162,8 @@ func (a *Admin) Status(ctx context.Context) (ClusterStatus, error) {
 	out := ClusterStatus{
 		ClusterID: r.ClusterId, Controller: r.ControllerId, BrokerID: r.BrokerId, Version: r.Version, Topics: r.Topics,
 		Partitions: r.Partitions, InternalTopics: r.InternalTopics, TenantTopics: r.TenantTopics,
-		FeatureLevel: r.FeatureLevel, FeatureLevelHeldBy: r.FeatureLevelHeldBy, Warnings: r.Warnings,
+		UnlistedPartitions: r.UnlistedPartitions,
+		FeatureLevel:       r.FeatureLevel, FeatureLevelHeldBy: r.FeatureLevelHeldBy, Warnings: r.Warnings,
 	}
 	for _, b := range r.Brokers {
 		out.Brokers = append(out.Brokers, BrokerStatus{

@@ -268,10 +268,12 @@ type ClusterStatus struct {
 	FeatureLevelHeldBy []int32 `json:"feature_level_held_by,omitempty"`
 	// Warnings need attention but do not affect health, such as a paused push subscription.
 	Warnings []string `json:"warnings,omitempty"`
-	// InternalTopics counts the topics in which the brokers keep their own state. Topics and Partitions leave them out.
+	// InternalTopics counts the Topics in which the brokers keep their own state.
 	InternalTopics int32 `json:"internal_topics,omitempty"`
-	// TenantTopics counts the topics of other tenants, which Topics and Partitions also leave out.
+	// TenantTopics counts the Topics of other tenants.
 	TenantTopics int32 `json:"tenant_topics,omitempty"`
+	// UnlistedPartitions counts the Partitions of InternalTopics and TenantTopics, which lists leave out by default.
+	UnlistedPartitions int32 `json:"unlisted_partitions,omitempty"`
 }
 
 // ReplicaMove is one replica on its way from one broker to another.

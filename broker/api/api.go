@@ -455,16 +455,22 @@ type ClusterStatus struct {
 	Level   feature.Level
 	HeldBy  []BrokerID
 	Brokers []BrokerStatus
-	// Topics and Partitions are those of the caller's tenant, including queues and dead-letter queues.
+	// Topics and Partitions count all, including the internal ones. The user of a tenant gets those of the tenant.
 	Topics     int
 	Partitions int
 	Problems   []PartitionProblem
 	// Warnings need attention, but do not affect the health of the cluster.
 	Warnings []string
-	// InternalTopics counts the topics in which the brokers keep their own state. TenantTopics counts those of all
-	// tenants but the default one. Both are 0 for the user of a tenant.
-	InternalTopics, TenantTopics int
+	// InternalTopics counts the Topics in which the brokers keep their own state. TenantTopics counts those of all
+	// tenants but the default one. UnlistedPartitions counts the partitions of both. All are 0 for the user of a tenant.
+	InternalTopics, TenantTopics, UnlistedPartitions int
 }
+
+// ListedTopics counts the topics that ListTopics shows by default.
+func (s ClusterStatus) ListedTopics() int { return s.Topics - s.InternalTopics - s.TenantTopics }
+
+// ListedPartitions counts the partitions of ListedTopics.
+func (s ClusterStatus) ListedPartitions() int { return s.Partitions - s.UnlistedPartitions }
 
 // Quorum is the group of replicas that keeps the cluster's metadata. Its leader is the controller.
 type Quorum struct {

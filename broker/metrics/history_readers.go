@@ -19,8 +19,9 @@ const committedRecords api.Measure = "committed-records"
 // unknown is the point of a step at which a figure was not measured.
 const unknown = -1
 
-// ReaderKey names a queue, a subscription or another reader of a topic.
-type ReaderKey struct{ Topic, Kind, Name string }
+// ReaderKey names a queue, a subscription or another reader of a topic. TopicID keeps a new topic from continuing the
+// history of a deleted one with the same name.
+type ReaderKey struct{ Topic, TopicID, Kind, Name string }
 
 // ReaderSample has the latest figures of a reader. A negative figure is unknown.
 type ReaderSample struct {

@@ -22,7 +22,7 @@ func sampler() (*Set, func(map[ReaderKey]ReaderSample)) {
 
 func TestStepsWithoutASampleAreUnknown(t *testing.T) {
 	s, step := sampler()
-	key := ReaderKey{"orders", "subscription", "billing"}
+	key := ReaderKey{Topic: "orders", Kind: "subscription", Name: "billing"}
 	step(nil)
 	step(map[ReaderKey]ReaderSample{key: {}})
 	step(nil)

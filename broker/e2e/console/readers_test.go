@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
@@ -73,6 +74,11 @@ func testHiddenReaders(s suite) {
 	if !ops.IsRefusal(err) {
 		s.Errorf("the history of a hidden reader: %v", err)
 	}
+	u.shows("/queues?find=flow-", "name=flow-orders", "!flow-billing", "!flow-dead")
+	pause := preview("pause-reader", "topic", "flow-orders", "kind", "queue", "reader", "flow-orders")
+	if _, page := u.get(pause); !strings.Contains(page, "This cannot be done") {
+		s.Errorf("the preview of a pause without permission shows no refusal:\n%s", page)
+	}
 	status, page := u.post("pause-reader", "topic", "flow-orders", "kind", "queue", "reader", "flow-orders")
 	if status != http.StatusForbidden {
 		s.Errorf("a pause without permission has status %d:\n%s", status, page)
@@ -99,6 +105,7 @@ func testReaderActions(s suite, root user) {
 func testReadersOfTenants(s suite) {
 	owner := s.tenant("flowco")
 	createFlowOrders(s, owner.client(), "flow-private")
+	owner.shows("/queues", "name=flow-private", "name=flow-dead")
 	owner.shows("/readers", "name=flow-private", "!evil")
 	owner.shows("/flow?topic=flow-orders", "subscription flow-private", "dead-letter target flow-dead", "!evil")
 	owner.shows("/reader?topic=flow-orders&kind=subscription&name=flow-private", "backlog <b>3</b>",
@@ -120,9 +127,13 @@ func testTopicCounts(s suite) {
 			return err
 		}
 		listed, err := root.broker().ListTopics(s.Context(), false)
-		if err == nil && (st.Topics != len(listed) || st.InternalTopics == 0) {
-			return fmt.Errorf("%d topics are listed, and the status has %d and %d internal ones", len(listed), st.Topics,
-				st.InternalTopics)
+		partitions := 0
+		for _, t := range listed {
+			partitions += int(t.Partitions)
+		}
+		differs := st.ListedTopics() != len(listed) || st.ListedPartitions() != partitions
+		if err == nil && (differs || st.Topics <= len(listed) || st.Partitions <= partitions) {
+			return fmt.Errorf("%d topics with %d partitions are listed, and the status is %+v", len(listed), partitions, st)
 		}
 		return err
 	})

@@ -97,9 +97,9 @@ func (ad *Admin) Status(ctx context.Context) (api.ClusterStatus, error) {
 	}
 	st := api.ClusterStatus{
 		ClusterID: v.State.ClusterID, Controller: ad.node.Leader(), Self: ad.route.ID, Version: ad.cfg.Version,
-		Level: v.State.Level,
+		Topics: v.State.TopicCount(), Partitions: v.State.PartitionCount(), Level: v.State.Level,
 	}
-	countTopics(&st, v.State)
+	countUnlisted(&st, v.State)
 	if lacking := v.State.Lacking(st.Level + 1); len(lacking) < len(v.State.Brokers) {
 		st.HeldBy = lacking
 	}
@@ -128,8 +128,8 @@ func (ad *Admin) Status(ctx context.Context) (api.ClusterStatus, error) {
 	return st, nil
 }
 
-// countTopics counts the topics that ListTopics shows by default, with their partitions, and the others apart.
-func countTopics(st *api.ClusterStatus, s *metadata.State) {
+// countUnlisted counts the topics that ListTopics leaves out by default, and their partitions.
+func countUnlisted(st *api.ClusterStatus, s *metadata.State) {
 	for _, t := range s.AllTopics() {
 		switch {
 		case t.Internal:
@@ -137,9 +137,9 @@ func countTopics(st *api.ClusterStatus, s *metadata.State) {
 		case tenancy.Of(t.Name) != tenancy.Default:
 			st.TenantTopics++
 		default:
-			st.Topics++
-			st.Partitions += len(t.Partitions)
+			continue
 		}
+		st.UnlistedPartitions += len(t.Partitions)
 	}
 }
 

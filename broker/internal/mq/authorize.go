@@ -308,6 +308,12 @@ func hideTopology(g ops.Guard) {
 		return !visible
 	})
 	d.Exchanges = slices.DeleteFunc(d.Exchanges, func(e Exchange) bool { return hidden(e.Name, destination.Exchange) })
+	for i := range d.Exchanges {
+		e := &d.Exchanges[i]
+		if e.PolicyAlternate != "" && hidden(Name{e.Name.VHost, e.PolicyAlternate}, destination.Exchange) {
+			e.PolicyAlternate = ""
+		}
+	}
 	d.Bindings = slices.DeleteFunc(d.Bindings, func(b Binding) bool {
 		use := destination.Queue
 		if b.ToExchange {

@@ -14,7 +14,10 @@ import (
 func (n *Name) Translate(t *tenancy.Translator) { t.Name(&n.VHost) }
 
 // Translate implements tenancy.Translatable.
-func (s *Scope) Translate(t *tenancy.Translator) { t.Name(&s.VHost) }
+func (s *Scope) Translate(t *tenancy.Translator) {
+	t.Name(&s.VHost)
+	tenancy.TranslateList(t, &s.Queues)
+}
 
 // Translate implements tenancy.Translatable.
 func (v *VHost) Translate(t *tenancy.Translator) { t.Name(&v.Name) }

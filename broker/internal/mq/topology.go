@@ -36,6 +36,10 @@ type Topology interface {
 type Scope struct {
 	VHost, Queue string
 	Channels     bool // ListConnections fills in OpenChannels
+	// Queues, unless it is empty, limits QueueStatuses to these queues.
+	Queues []Name
+	// Brief makes QueueStatuses ask no queue for its counts and consumers, and so report each as Down.
+	Brief bool
 }
 
 // ConnectionRequest describes a new connection.
@@ -216,6 +220,17 @@ type Exchange struct {
 	Durable, AutoDelete, Internal bool
 	Arguments                     Table
 	Policy                        string // in Definitions: the name of the policy that applies
+	// PolicyAlternate, in Definitions, is the alternate exchange that the policy sets and no argument overrides.
+	PolicyAlternate string
+}
+
+// Alternate returns the alternate exchange of an exchange in Definitions, if it has one.
+func (e *Exchange) Alternate() (name string, ok bool) {
+	if e.PolicyAlternate != "" {
+		return e.PolicyAlternate, true
+	}
+	name, ok = e.Arguments["alternate-exchange"].(string)
+	return name, ok
 }
 
 // DeclareExchange creates an exchange, or checks that it exists as defined.

@@ -9,8 +9,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
-// Operations is what the broker implements behind its interceptors. All but DescribeInputs need
-// feature.Readers.
+// Operations is what the broker implements behind its interceptors. All but DescribeInputs and ListQueueRefs
+// need feature.Readers.
 type Operations interface {
 	// ListReaders sorts by kind and name. It succeeds even if sources fail: see List.Unavailable.
 	ListReaders(context.Context, ListRequest) (List, error)
@@ -24,6 +24,8 @@ type Operations interface {
 	FindReaders(context.Context, FindRequest) (Directory, error)
 	// DescribeInputs reads only the local metadata.
 	DescribeInputs(context.Context, InputsRequest) (Inputs, error)
+	// ListQueueRefs is api.Queues.ListQueues without the settings, which take long to read for 100,000 subscriptions.
+	ListQueueRefs(context.Context, QueuesRequest) (QueueRefs, error)
 }
 
 // The permissions of each kind are in kinds.go.
@@ -48,8 +50,9 @@ type AlterRequest struct {
 	Kind   Kind
 	Name   string
 	Action Action
-	// To and DryRun belong to Reset. To is the earliest or the latest position, or a timestamp.
-	To     api.Position
+	// To belongs to Reset. It is the earliest or the latest position, or a timestamp.
+	To api.Position
+	// DryRun changes nothing. Except for Reset, it checks only the ACLs, and that the reader supports the action.
 	DryRun bool
 }
 
@@ -161,6 +164,8 @@ func auditAlter(c *ops.Call) ops.Event {
 	details := ops.Details{"kind": req.Kind, "action": req.Action}
 	if req.Action == Reset {
 		details["position"], details["timestamp"], details["dry_run"] = req.To.Kind, req.To.Timestamp, req.DryRun
+	} else if req.DryRun {
+		details["dry_run"] = true
 	}
 	return ops.Event{On: append(ops.On("topic", req.Topic), ops.On("reader", req.Name)...), Details: details}
 }

@@ -864,8 +864,7 @@ type StatusResponse struct {
 	BrokerId int32           `protobuf:"varint,3,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
 	Version  string          `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
 	Brokers  []*BrokerStatus `protobuf:"bytes,5,rep,name=brokers,proto3" json:"brokers,omitempty"`
-	// The topics that ListTopics shows by default, including queues and dead-letter queues, and their partitions. Older
-	// brokers also count the internal topics and those of tenants.
+	// All topics and their partitions, including the internal ones. A tenant's user gets those of the tenant.
 	Topics     int32 `protobuf:"varint,6,opt,name=topics,proto3" json:"topics,omitempty"`
 	Partitions int32 `protobuf:"varint,7,opt,name=partitions,proto3" json:"partitions,omitempty"`
 	// Empty when all is well.
@@ -876,12 +875,14 @@ type StatusResponse struct {
 	FeatureLevelHeldBy []int32 `protobuf:"varint,10,rep,packed,name=feature_level_held_by,json=featureLevelHeldBy,proto3" json:"feature_level_held_by,omitempty"`
 	// Conditions that need attention but do not affect health, such as a paused push subscription.
 	Warnings []string `protobuf:"bytes,11,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	// The topics in which the brokers keep their own state.
+	// How many of the topics hold the brokers' own state.
 	InternalTopics int32 `protobuf:"varint,12,opt,name=internal_topics,json=internalTopics,proto3" json:"internal_topics,omitempty"`
-	// The topics of all tenants but the default one. It is 0 for a tenant's user.
-	TenantTopics  int32 `protobuf:"varint,13,opt,name=tenant_topics,json=tenantTopics,proto3" json:"tenant_topics,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// How many of the topics belong to tenants other than the default one. It is 0 for a tenant's user.
+	TenantTopics int32 `protobuf:"varint,13,opt,name=tenant_topics,json=tenantTopics,proto3" json:"tenant_topics,omitempty"`
+	// How many of the partitions belong to internal_topics and tenant_topics, which ListTopics leaves out by default.
+	UnlistedPartitions int32 `protobuf:"varint,14,opt,name=unlisted_partitions,json=unlistedPartitions,proto3" json:"unlisted_partitions,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -1001,6 +1002,13 @@ func (x *StatusResponse) GetInternalTopics() int32 {
 func (x *StatusResponse) GetTenantTopics() int32 {
 	if x != nil {
 		return x.TenantTopics
+	}
+	return 0
+}
+
+func (x *StatusResponse) GetUnlistedPartitions() int32 {
+	if x != nil {
+		return x.UnlistedPartitions
 	}
 	return 0
 }
@@ -2378,7 +2386,7 @@ const file_flotilla_v1_cluster_proto_rawDesc = "" +
 	"\x10PartitionProblem\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x18\n" +
-	"\aproblem\x18\x03 \x01(\tR\aproblem\"\xf5\x03\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\"\xa6\x04\n" +
 	"\x0eStatusResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12#\n" +
@@ -2396,7 +2404,8 @@ const file_flotilla_v1_cluster_proto_rawDesc = "" +
 	" \x03(\x05R\x12featureLevelHeldBy\x12\x1a\n" +
 	"\bwarnings\x18\v \x03(\tR\bwarnings\x12'\n" +
 	"\x0finternal_topics\x18\f \x01(\x05R\x0einternalTopics\x12#\n" +
-	"\rtenant_topics\x18\r \x01(\x05R\ftenantTopics\"K\n" +
+	"\rtenant_topics\x18\r \x01(\x05R\ftenantTopics\x12/\n" +
+	"\x13unlisted_partitions\x18\x0e \x01(\x05R\x12unlistedPartitions\"K\n" +
 	"\x13DecommissionRequest\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"@\n" +

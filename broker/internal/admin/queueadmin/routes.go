@@ -231,7 +231,7 @@ func (g *exchangeGraph) follow(start routing) []string {
 			}
 		}
 		if x := g.exchanges[at]; x != nil && len(exact) == 0 {
-			if alternate, ok := x.Arguments["alternate-exchange"].(string); ok {
+			if alternate, ok := x.Alternate(); ok {
 				visit(alternate)
 			}
 		}

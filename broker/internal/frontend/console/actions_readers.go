@@ -135,15 +135,15 @@ func planResetReader(ctx context.Context, b Broker, f form) (plan, error) {
 	return p, nil
 }
 
-// planOnReader previews an action that has no dry run.
+// planOnReader previews an action whose dry run checks only the ACLs and the kind of the reader.
 func planOnReader(a readers.Action) func(context.Context, Broker, form) (plan, error) {
 	return func(ctx context.Context, b Broker, f form) (plan, error) {
 		req, r, err := f.alterReader(ctx, b, a)
 		if err != nil {
 			return plan{}, err
 		}
-		if !r.Kind.Supports(a) { // the broker never performs such an action, and its refusal gives the reason
-			_, err := readers.Alter(ctx, b.(api.Broker), req)
+		req.DryRun = true
+		if _, err := readers.Alter(ctx, b.(api.Broker), req); err != nil {
 			return plan{}, err
 		}
 		p := plan{Command: readerCommand(req), State: fmt.Sprint(r.Kind, topicIDs(b, r.Topic))}

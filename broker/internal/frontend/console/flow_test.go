@@ -68,6 +68,15 @@ func TestFlowFollowsBindingsAndDeadLetters(t *testing.T) {
 	}
 }
 
+func TestFlowHasTheAlternateExchangeOfAPolicy(t *testing.T) {
+	facts := routedFacts("audit")
+	facts.routing.Exchanges = append(facts.routing.Exchanges,
+		mq.Exchange{Name: mq.Name{VHost: mq.DefaultVHost, Name: "front"}, Type: "topic", PolicyAlternate: "dlx"})
+	if got := edgesOf(t, drawFlow(facts)); !slices.Contains(got, "front -> dlx (unrouted)") {
+		t.Errorf("the edges are %q", got)
+	}
+}
+
 func TestFlowIsBounded(t *testing.T) {
 	facts := &flowFacts{topic: api.TopicDescription{Name: "orders"}, readers: readersView{Omitted: 990}}
 	for i := range 1000 {

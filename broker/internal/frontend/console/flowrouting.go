@@ -57,7 +57,7 @@ func newFlowRoutes(f *flowFacts) *flowRoutes {
 	for i := range f.routing.Exchanges {
 		x := &f.routing.Exchanges[i]
 		r.exchanges[x.Name] = x
-		if alternate, _ := x.Arguments["alternate-exchange"].(string); alternate != "" {
+		if alternate, _ := x.Alternate(); alternate != "" {
 			r.bind(f.topic.Name, flowBinding{source: x.Name, destination: mq.Name{VHost: x.Name.VHost, Name: alternate},
 				toExchange: true, alternate: true})
 		}

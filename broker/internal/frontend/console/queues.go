@@ -9,6 +9,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/admin/queueadmin"
+	"github.com/flotilla-log/flotilla/broker/internal/readers"
 )
 
 type queuesView struct {
@@ -41,18 +42,17 @@ func countQueue(ctx context.Context, b Broker, queue api.QueueRef) queueCounts {
 }
 
 func queuesPage(q *request) (any, string, error) {
-	all, err := q.broker.ListQueues(q.Context())
+	all, err := readers.Queues(q.Context(), whole(q.broker))
 	if err != nil {
 		return nil, "", err
 	}
 	v := &queuesView{Command: command("queue", "list")}
-	var shown []api.QueueDescription
-	shown, v.Pager = choose(q, all, func(d api.QueueDescription) string { return d.Name })
-	v.Rows = make([]queueRow, len(shown))
-	refs := make([]api.QueueRef, len(shown))
-	eachOf(q.Context(), len(shown), func(ctx context.Context, i int) {
-		refs[i] = shown[i].Ref()
-		v.Rows[i] = queueRow{Name: shown[i].Name, queueCounts: countQueue(ctx, q.broker, refs[i])}
+	nameOf := func(r api.QueueRef) string { return cmp.Or(r.Subscription, r.Queue) }
+	var refs []api.QueueRef
+	refs, v.Pager = choose(q, all, nameOf)
+	v.Rows = make([]queueRow, len(refs))
+	eachOf(q.Context(), len(refs), func(ctx context.Context, i int) {
+		v.Rows[i] = queueRow{Name: nameOf(refs[i]), queueCounts: countQueue(ctx, q.broker, refs[i])}
 	})
 	for i, d := range q.deadLettersOf(refs...) {
 		v.Rows[i].DeadLetters = d

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -32,8 +33,12 @@ func routingPage(q *request) (any, string, error) {
 	named := func(n mq.Name) string { return n.VHost + " " + n.Name }
 	switch v.Show {
 	case "queues":
-		list, err := admin.Queues(ctx, mq.Scope{})
-		v.Rows, v.Pager = choose(q, list, func(s mq.QueueStatus) string { return named(s.Name) })
+		list, err := admin.Queues(ctx, mq.Scope{Brief: true})
+		if err != nil {
+			return nil, "", err
+		}
+		list, v.Pager = choose(q, list, func(s mq.QueueStatus) string { return named(s.Name) })
+		v.Rows, err = withCounts(ctx, admin, list)
 		return v, "", err
 	case "exchanges":
 		d, err := admin.Topology(ctx, "")
@@ -55,4 +60,12 @@ func routingPage(q *request) (any, string, error) {
 		return v, "", err
 	}
 	return nil, "", api.Errorf(api.CodeInvalidRequest, "there is no list of %q", v.Show)
+}
+
+// withCounts asks some queues for their counts and consumers. It leaves out those that are gone.
+func withCounts(ctx context.Context, admin mqadmin.Admin, queues []mq.QueueStatus) ([]mq.QueueStatus, error) {
+	if len(queues) == 0 { // an empty scope would select all
+		return nil, nil
+	}
+	return admin.Queues(ctx, mq.Scope{Queues: mqadmin.Map(queues, func(s mq.QueueStatus) mq.Name { return s.Name })})
 }

@@ -114,6 +114,7 @@ func (s *clusterService) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.S
 		ClusterId: st.ClusterID, ControllerId: int32(st.Controller), BrokerId: int32(st.Self), Version: st.Version,
 		Topics: int32(st.Topics), Partitions: int32(st.Partitions), FeatureLevel: int32(st.Level),
 		InternalTopics: int32(st.InternalTopics), TenantTopics: int32(st.TenantTopics),
+		UnlistedPartitions: int32(st.UnlistedPartitions),
 		FeatureLevelHeldBy: toIDs(st.HeldBy), Warnings: st.Warnings,
 	}
 	for _, b := range st.Brokers {

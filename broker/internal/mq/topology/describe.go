@@ -68,6 +68,9 @@ func (t *Topology) definitions(vhost string) (d mq.Definitions, bindings []keyed
 		if inScope(vhost, name.VHost) {
 			described := x.Exchange
 			described.Policy = x.policy
+			if _, own := described.Alternate(); !own && x.alternate != nil {
+				described.PolicyAlternate = *x.alternate
+			}
 			d.Exchanges = append(d.Exchanges, described)
 			for k, b := range t.bindings[name] {
 				bindings = append(bindings, keyedBinding{k, b})
@@ -88,8 +91,13 @@ func (t *Topology) QueueStatuses(ctx context.Context, scope mq.Scope) ([]mq.Queu
 	if err := t.checkScope(ctx, scope); err != nil {
 		return nil, err
 	}
+	named := map[mq.Name]bool{}
+	for _, name := range scope.Queues {
+		named[name] = true
+	}
 	wanted := func(q queue) bool {
-		return inScope(scope.VHost, q.Name.VHost) && inScope(scope.Queue, q.Name.Name) && !isReplyTo(q.Name.Name)
+		return inScope(scope.VHost, q.Name.VHost) && inScope(scope.Queue, q.Name.Name) && !isReplyTo(q.Name.Name) &&
+			(len(named) == 0 || named[q.Name])
 	}
 	queues := t.selectQueues(wanted)
 	if len(queues) == 0 {
@@ -104,7 +112,14 @@ func (t *Topology) QueueStatuses(ctx context.Context, scope mq.Scope) ([]mq.Queu
 	}
 	slices.SortFunc(queues, func(a, b *mq.Queue) int { return byName(a.Name, b.Name) })
 	queues = slices.CompactFunc(queues, func(a, b *mq.Queue) bool { return a.Name == b.Name })
-	return t.cfg.Homes.Statuses(ctx, queues, mq.Owner{}, false), nil
+	if !scope.Brief {
+		return t.cfg.Homes.Statuses(ctx, queues, mq.Owner{}, false), nil
+	}
+	statuses := make([]mq.QueueStatus, len(queues))
+	for i, q := range queues {
+		statuses[i] = mq.QueueStatus{Queue: *q, Down: true}
+	}
+	return statuses, nil
 }
 
 func (t *Topology) selectQueues(wanted func(queue) bool) (out []*mq.Queue) {

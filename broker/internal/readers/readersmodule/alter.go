@@ -37,6 +37,8 @@ func (m *Service) AlterReader(ctx context.Context, req readers.AlterRequest) (ou
 		if change.Moves, err = m.planReset(ctx, t, &r, req.To); err != nil {
 			return out, err
 		}
+	} else if req.DryRun { // the sources have a dry run only for a reset
+		return out, nil
 	}
 	if err := owner.AlterReader(ctx, change); err != nil {
 		return out, err
@@ -57,8 +59,6 @@ func checkRequest(req *readers.AlterRequest) error {
 		return api.Errorf(api.CodeInvalidRequest, "the reader has no name")
 	case !slices.Contains(actions, req.Action):
 		return api.Errorf(api.CodeInvalidRequest, "the action must be reset, pause, resume or delete")
-	case req.Action != readers.Reset && req.DryRun:
-		return api.Errorf(api.CodeInvalidRequest, "only a reset has a dry run")
 	case req.Action == readers.Reset && (!slices.Contains(targets, req.To.Kind) || req.To.Timestamp < 0):
 		return api.Errorf(api.CodeInvalidRequest, "a reset goes to the earliest or latest message, or to a time from 1970 on")
 	}

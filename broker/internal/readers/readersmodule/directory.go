@@ -1,6 +1,7 @@
 package readersmodule
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -96,6 +97,26 @@ func addEntries(d *readers.Directory, topic string, list *readers.List, f reader
 			d.Entries = append(d.Entries, readers.Entry{Topic: topic, Kind: r.Kind, Name: r.Name, Backlog: r.Backlog})
 		}
 	}
+}
+
+// ListQueueRefs implements readers.Operations. It reads only the local metadata.
+func (m *Service) ListQueueRefs(context.Context, readers.QueuesRequest) (list readers.QueueRefs, _ error) {
+	s := m.route.Metadata.Latest()
+	for name, t := range s.AllTopics() {
+		if t.Kind != metadata.KindData || t.Internal {
+			continue
+		}
+		if isQueue(s, t) {
+			list.Refs = append(list.Refs, api.QueueRef{Queue: name})
+		}
+		for sub := range s.SubscriptionQueues(t) {
+			list.Refs = append(list.Refs, api.QueueRef{Queue: name, Subscription: sub.Name})
+		}
+	}
+	slices.SortFunc(list.Refs, func(a, b api.QueueRef) int {
+		return cmp.Compare(cmp.Or(a.Subscription, a.Queue), cmp.Or(b.Subscription, b.Queue))
+	})
+	return list, nil
 }
 
 // DescribeInputs implements readers.Operations.

@@ -18,6 +18,9 @@ const (
 	// The pause between two surveys is pauseFactor times as long as the last one took, within these bounds.
 	pauseMin, pauseMax = 5 * time.Second, 2 * time.Minute
 	pauseFactor        = 50
+	// unattendedPauseFactor replaces pauseFactor while nobody has scraped or asked for a history within attentionLasts.
+	unattendedPauseFactor = 500
+	attentionLasts        = time.Hour
 	// deadLetterQueue is the kind, in the metrics, of a queue that gets dead letters.
 	deadLetterQueue = "dead-letter-queue"
 )
@@ -28,7 +31,8 @@ type gauges struct {
 	survey  *survey
 	router  module.DeadLetterRouter
 	metrics *metrics.Set
-	wanted  chan struct{} // a value starts the first survey early
+	wanted  chan struct{}             // a value ends the pause of an unattended broker
+	asked   atomic.Pointer[time.Time] // the last scrape or request for a history
 	last    atomic.Pointer[surveyed]
 
 	routed map[string]bool // the last result of router; only run uses it
@@ -65,7 +69,7 @@ func (g *gauges) covers(key metrics.ReaderKey) bool {
 
 // look leaves out the topics that another broker has taken over since the survey.
 func (g *gauges) look() (out metrics.Backlogs) {
-	wake.Up(g.wanted)
+	g.attend()
 	out.Histories = g.metrics.ReaderHistories()
 	last := g.last.Load()
 	if last == nil {
@@ -90,25 +94,61 @@ func (g *gauges) reportsOn(topic string) bool {
 	return h != nil && h.Leads()
 }
 
+// attend notes that somebody reads the results, which makes the surveys complete and frequent.
+func (g *gauges) attend() {
+	g.asked.Store(new(time.Now()))
+	wake.Up(g.wanted)
+}
+
+func (g *gauges) attended() bool {
+	at := g.asked.Load()
+	return at != nil && time.Since(*at) < attentionLasts
+}
+
 func (g *gauges) run(ctx context.Context) {
-	select {
-	case <-g.wanted:
-	case <-time.After(pauseMin):
-	case <-ctx.Done():
-	}
+	g.awaitAttention(ctx, pauseMin)
 	for ctx.Err() == nil {
-		began := time.Now()
-		g.last.Store(g.measure(ctx))
-		wake.Pause(ctx, min(max(pauseFactor*time.Since(began), pauseMin), pauseMax))
+		began, attended := time.Now(), g.attended()
+		g.last.Store(g.measure(ctx, attended))
+		if attended {
+			wake.Pause(ctx, pauseSince(began, pauseFactor))
+		} else {
+			g.awaitAttention(ctx, pauseSince(began, unattendedPauseFactor))
+		}
 	}
 }
 
+// pauseSince returns the pause after work that ends now.
+func pauseSince(began time.Time, factor time.Duration) time.Duration {
+	return min(max(factor*time.Since(began), pauseMin), pauseMax)
+}
+
+func (g *gauges) awaitAttention(ctx context.Context, limit time.Duration) {
+	select {
+	case <-g.wanted:
+	case <-time.After(limit):
+	case <-ctx.Done():
+	}
+}
+
+// readInFirstPartition reports whether partition 0 has a queue's workers or a subscription. It calls no other broker.
+func (g *gauges) readInFirstPartition(ctx context.Context, topic string) bool {
+	backlogs, _ := g.survey.estimateHere(ctx, &share{Topic: topic, Partitions: []int32{0}}, &question{Cursors: true})
+	return len(backlogs) > 0
+}
+
 // measure leaves out a topic while one of its partitions has no leader, because a partial sum would look like progress.
-func (g *gauges) measure(ctx context.Context) *surveyed {
+//
+// Unless it is attended, it takes only the samples of the history, and only in the topics that are read in partition 0.
+// So a cluster without queues and subscriptions makes no calls.
+func (g *gauges) measure(ctx context.Context, attended bool) *surveyed {
 	s, out := g.survey.route.Metadata.Latest(), &surveyed{samples: map[metrics.ReaderKey]metrics.ReaderSample{}}
 	var topics []*metadata.Topic
 	for name, t := range s.AllTopics() {
-		if t.Kind == metadata.KindData && !t.Internal && g.reportsOn(name) {
+		if t.Kind != metadata.KindData || t.Internal || !g.reportsOn(name) {
+			continue
+		}
+		if attended || g.readInFirstPartition(ctx, name) {
 			topics = append(topics, t)
 		}
 	}
@@ -117,18 +157,20 @@ func (g *gauges) measure(ctx context.Context) *surveyed {
 	}
 	var refs []ref
 	refs, out.Omitted = g.survey.estimate(ctx, topics, true).largest()
-	if len(refs) > 0 {
+	if attended && len(refs) > 0 {
 		g.findDeadLetterRoutes(ctx)
 	}
 	for r, m := range g.survey.measure(ctx, topics, refs, false).measures {
 		kind, name := r.identify(s)
-		out.Readers = append(out.Readers, metrics.Backlog{Topic: r.Topic, Kind: g.label(s, r.Topic, kind), Reader: name,
-			Messages: m.Backlog, AgeMs: m.AgeMs})
+		if attended {
+			out.Readers = append(out.Readers, metrics.Backlog{Topic: r.Topic, Kind: g.label(s, r.Topic, kind), Reader: name,
+				Messages: m.Backlog, AgeMs: m.AgeMs})
+		}
 		sample := sampleOf(kind, m.Backlog, m.AgeMs, m.Rates)
 		if r.Cursor { // only Pulsar's own list has the rates of a cursor
 			sample.AcksPerSecond = readers.Unknown
 		}
-		out.samples[keyOf(r.Topic, kind, name)] = sample
+		out.samples[keyOf(s.Topic(r.Topic), kind, name)] = sample
 	}
 	return out
 }

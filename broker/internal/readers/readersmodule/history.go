@@ -2,6 +2,7 @@ package readersmodule
 
 import (
 	"context"
+	"encoding/hex"
 	"maps"
 	"slices"
 	"sync"
@@ -15,7 +16,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metrics"
 	"github.com/flotilla-log/flotilla/broker/rate"
 	"github.com/flotilla-log/flotilla/broker/route"
-	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -31,6 +31,7 @@ import (
 var methodHistory = calls.Method[historyCall, metrics.ReaderPoints]{Number: peercall.ReadersHistory,
 	Request: func(f *calls.Fields, c *historyCall) {
 		calls.String(f, &c.Key.Topic)
+		calls.String(f, &c.Key.TopicID)
 		calls.String(f, &c.Key.Kind)
 		calls.String(f, &c.Key.Name)
 		calls.Int(f, &c.Points)
@@ -50,8 +51,8 @@ type historyCall struct {
 }
 
 // keyOf is equal for the kinds of one family, because the survey cannot tell all of them apart.
-func keyOf(topic string, kind readers.Kind, name string) metrics.ReaderKey {
-	return metrics.ReaderKey{Topic: topic, Kind: string(kind.Family()), Name: name}
+func keyOf(t *metadata.Topic, kind readers.Kind, name string) metrics.ReaderKey {
+	return metrics.ReaderKey{Topic: t.Name, TopicID: hex.EncodeToString(t.ID[:]), Kind: string(kind.Family()), Name: name}
 }
 
 func sampleOf(kind readers.Kind, backlog, ageMs int64, rates rate.Readings) metrics.ReaderSample {
@@ -73,7 +74,7 @@ func (m *Service) ReaderHistory(ctx context.Context, req readers.HistoryRequest)
 	}
 	ctx, cancel := context.WithTimeout(ctx, m.route.CallTimeout)
 	defer cancel()
-	key, watcher := keyOf(t.Name, req.Kind, req.Name), m.route.Leader(t.Partitions[0])
+	key, watcher := keyOf(t, req.Kind, req.Name), m.route.Leader(t.Partitions[0])
 	var out readers.History
 	var mu sync.Mutex // guards out
 	var g panics.Group
@@ -133,7 +134,7 @@ func (r *recorder) look() map[metrics.ReaderKey]metrics.ReaderSample {
 
 func (r *recorder) onHistory(_ context.Context, c historyCall) (metrics.ReaderPoints, error) {
 	if c.Watch {
-		wake.Up(r.gauges.wanted)
+		r.gauges.attend()
 		r.watches.add(c.Key)
 	}
 	if readers.Kind(c.Key.Kind) == readers.ConsumerGroup {

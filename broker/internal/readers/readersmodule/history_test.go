@@ -5,9 +5,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/readers"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
 )
 
@@ -23,16 +25,31 @@ func TestHistoryContinuesOnAnotherBroker(t *testing.T) {
 
 func TestATenantDisplacesOnlyItsOwnWatches(t *testing.T) {
 	var w watches
-	modest := keyOf("orders", readers.Subscription, "billing")
+	orders, ofTenant := &metadata.Topic{Name: "orders"}, &metadata.Topic{Name: tenancy.NewKey("acme").Qualify("orders")}
+	modest := keyOf(orders, readers.Subscription, "billing")
 	w.add(modest)
 	for i := range 2 * watchesMax {
-		w.add(keyOf(tenancy.NewKey("acme").Qualify("orders"), readers.MQTTSession, fmt.Sprint(i)))
+		w.add(keyOf(ofTenant, readers.MQTTSession, fmt.Sprint(i)))
 	}
-	long := keyOf("orders", readers.MQTTSession, strings.Repeat("x", watchedNameMax+1))
+	long := keyOf(orders, readers.MQTTSession, strings.Repeat("x", watchedNameMax+1))
 	w.add(long)
 	keys := w.current()
 	if len(keys) != watchesMax || !slices.Contains(keys, modest) || slices.Contains(keys, long) {
 		t.Errorf("%d watches; the other tenant's: %v; the long name: %v", len(keys), slices.Contains(keys, modest),
 			slices.Contains(keys, long))
+	}
+}
+
+func TestARecreatedTopicHasNoHistory(t *testing.T) {
+	deleted := keyOf(&metadata.Topic{Name: "orders", ID: [16]byte{1}}, readers.Queue, "orders")
+	created := keyOf(&metadata.Topic{Name: "orders", ID: [16]byte{2}}, readers.Queue, "orders")
+	set := metrics.New("test")
+	set.LookAtReaders(func() map[metrics.ReaderKey]metrics.ReaderSample {
+		return map[metrics.ReaderKey]metrics.ReaderSample{deleted: {Backlog: 7}}
+	})
+	set.Remember(time.Now(), metrics.Disk{}, nil)
+	before, after := set.ReaderHistory(deleted, 1).Backlog, set.ReaderHistory(created, 1).Backlog
+	if !slices.Equal(before, []int64{7}) || len(after) != 0 {
+		t.Errorf("the deleted topic has the history %v, and the new one %v", before, after)
 	}
 }

@@ -87,7 +87,7 @@ func (w *watches) run(ctx context.Context) {
 		began := time.Now()
 		samples := w.sampleAll(ctx)
 		w.last.Store(&samples)
-		wake.Pause(ctx, min(max(watchPauseFactor*time.Since(began), pauseMin), pauseMax))
+		wake.Pause(ctx, pauseSince(began, watchPauseFactor))
 	}
 }
 
@@ -117,12 +117,12 @@ func (w *watches) sampleAll(ctx context.Context) map[metrics.ReaderKey]metrics.R
 func (w *watches) sample(ctx context.Context, key metrics.ReaderKey) (_ metrics.ReaderSample, ok bool) {
 	m, family := w.service, readers.Kind(key.Kind)
 	t := m.route.Metadata.Latest().Topic(key.Topic)
-	if t == nil {
+	if t == nil || keyOf(t, family, key.Name) != key {
 		w.remove(key)
 		return metrics.ReaderSample{}, false
 	}
 	found := m.ask(ctx, m.sourcesOf(family), module.ReaderQuery{Topic: t, Name: key.Name})
-	i := slices.IndexFunc(found.Readers, func(r readers.Reader) bool { return keyOf(t.Name, r.Kind, r.Name) == key })
+	i := slices.IndexFunc(found.Readers, func(r readers.Reader) bool { return keyOf(t, r.Kind, r.Name) == key })
 	if len(found.Unavailable) > 0 {
 		return metrics.ReaderSample{}, false
 	}

@@ -71,7 +71,7 @@ var untouched = strings.Fields(`
 	NativeJoinResult.Strategy ConsumerHeartbeat.Assignor OffsetCommit.Metadata GroupSummary.Type GroupDescription.Type
 	GroupDescription.Leader LogDir.Path ACL.Host User.Iterations
 	Name.Name Scope.Queue Queue.Policy Exchange.Type Binding.Source Binding.Destination Binding.Key Browse.Selector
-	Exchange.Policy QueueWatch.Prefix QueueNames.Names
+	Exchange.Policy Exchange.PolicyAlternate QueueWatch.Prefix QueueNames.Names
 	VHost.Description VHost.DefaultQueueType VHost.Tags Policy.Pattern Policy.ApplyTo
 	Queue.OperatorPolicy mq.Component Parameter.User Parameter.Value ConnectionRequest.Channels
 	ConnectionInfo.Mechanism ConnectionInfo.Peer ConnectionInfo.Local mq.Transaction Acks.Settler

@@ -64,7 +64,8 @@ func ClusterToJSON(s *client.ClusterStatus) *ClusterJSON {
 	view := &ClusterJSON{
 		ClusterID: s.ClusterID, Controller: s.Controller, AnsweredBy: s.BrokerID, Version: s.Version, Topics: s.Topics,
 		Partitions: s.Partitions, InternalTopics: s.InternalTopics, TenantTopics: s.TenantTopics,
-		Brokers: []brokerJSON{}, Problems: []PartitionIssue{}, FeatureLevel: s.FeatureLevel,
+		UnlistedPartitions: s.UnlistedPartitions,
+		Brokers:            []brokerJSON{}, Problems: []PartitionIssue{}, FeatureLevel: s.FeatureLevel,
 		FeatureLevelHeldBy: s.FeatureLevelHeldBy, Warnings: s.Warnings,
 	}
 	for _, b := range s.Brokers {

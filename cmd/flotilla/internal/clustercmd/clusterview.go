@@ -27,9 +27,10 @@ type (
 		// Warnings do not affect healthy.
 		Warnings    []string     `json:"warnings,omitempty"`
 		ObjectStore *storageJSON `json:"objectStore,omitempty"`
-		// InternalTopics and TenantTopics are not part of Topics and Partitions.
-		InternalTopics int32 `json:"internalTopics,omitempty"`
-		TenantTopics   int32 `json:"tenantTopics,omitempty"`
+		// InternalTopics and TenantTopics are part of Topics. UnlistedPartitions is their part of Partitions.
+		InternalTopics     int32 `json:"internalTopics,omitempty"`
+		TenantTopics       int32 `json:"tenantTopics,omitempty"`
+		UnlistedPartitions int32 `json:"unlistedPartitions,omitempty"`
 	}
 	brokerJSON struct {
 		ID            int32  `json:"id"`
@@ -86,6 +87,12 @@ func (c *ClusterJSON) Healthy() bool {
 	return c.Controller >= 0 && len(c.Problems) == 0
 }
 
+// listed counts the topics that 'flotilla topic list' shows, and their partitions.
+func (c *ClusterJSON) listed() string {
+	return cli.Count(int(c.Topics-c.InternalTopics-c.TenantTopics), "topic") + ", " +
+		cli.Count(int(c.Partitions-c.UnlistedPartitions), "partition")
+}
+
 // writeUncounted names the topics that the count of a cluster leaves out, if there are any.
 func writeUncounted(w io.Writer, c *ClusterJSON) {
 	var parts []string
@@ -106,8 +113,8 @@ func WriteCluster(w io.Writer, c *ClusterJSON) {
 		writeClusterProblems(w, c)
 		return
 	}
-	cli.Printf(w, "cluster %s, %s, %s, %s, controller %s\n", cli.Dash(c.ClusterID), cli.Count(len(c.Brokers), "broker"),
-		cli.Count(int(c.Topics), "topic"), cli.Count(int(c.Partitions), "partition"), cli.BrokerName(c.Controller))
+	cli.Printf(w, "cluster %s, %s, %s, controller %s\n", cli.Dash(c.ClusterID), cli.Count(len(c.Brokers), "broker"),
+		c.listed(), cli.BrokerName(c.Controller))
 	writeUncounted(w, c)
 	cli.Printf(w, "feature level %d%s\n", c.FeatureLevel, heldBy(c.FeatureLevelHeldBy))
 	t := cli.NewTable("BROKER", "STATE", "REPLICAS", "LEADERS", "ROLES", "RACK", "CLIENTS", "KAFKA", "PEERS",

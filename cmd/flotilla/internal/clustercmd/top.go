@@ -227,8 +227,7 @@ func (t *TopJSON) Write(w io.Writer) {
 	if !t.Cluster.Healthy() {
 		state = "NOT HEALTHY, see 'flotilla cluster status'"
 	}
-	cli.Printf(w, "%s, %s, %s: %s\n", cli.Count(len(t.Cluster.Brokers), "broker"),
-		cli.Count(int(t.Cluster.Topics), "topic"), cli.Count(int(t.Cluster.Partitions), "partition"), state)
+	cli.Printf(w, "%s, %s: %s\n", cli.Count(len(t.Cluster.Brokers), "broker"), t.Cluster.listed(), state)
 	cli.Printf(w, "produced %s (%s records/s), consumed %s (%s records/s)\n", rate(t.ProducedBytes),
 		humanize.Comma(t.ProducedRecords), rate(t.ConsumedBytes), humanize.Comma(t.ConsumedRecords))
 	cli.Printf(w, "produce latency %v (99 %%), refused %d/s\n\n",
