@@ -16,6 +16,8 @@ const (
 	cellsMax = 1 << 20
 	// indentationMax bounds the bytes that indenting adds to a text. Beyond it, the text is compared as it is.
 	indentationMax = 4 << 20
+	// linesMax bounds the lines of a text, each of which takes memory. The rest of a longer text counts as its last line.
+	linesMax = 50_000
 )
 
 // Kind says what has become of a line.
@@ -55,7 +57,7 @@ func linesOf(text string) []string {
 	if text == "" {
 		return nil
 	}
-	return strings.Split(strings.ReplaceAll(text, "\r\n", "\n"), "\n")
+	return strings.SplitN(strings.ReplaceAll(text, "\r\n", "\n"), "\n", linesMax)
 }
 
 // indentation returns how many blanks indenting would add to JSON, up to just beyond indentationMax.

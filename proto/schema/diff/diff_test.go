@@ -33,6 +33,16 @@ func TestLargeTextsStayBounded(t *testing.T) {
 	}
 }
 
+func TestLinesAreBounded(t *testing.T) {
+	long := strings.Repeat("\n", 2*linesMax)
+	if n := len(Schemas("", long+"a")); n != linesMax {
+		t.Errorf("%d lines", n)
+	}
+	if Schemas(long+"a", long+"b") == nil {
+		t.Error("a change beyond the bound is not shown")
+	}
+}
+
 // The lines of a comparison make up both texts.
 func FuzzCompare(f *testing.F) {
 	f.Add("a\nb\nc", "b\nx\nc\nc")
