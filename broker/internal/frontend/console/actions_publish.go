@@ -274,6 +274,10 @@ func (f form) amqpMessage() (parts api.Message, m *mq.Message, err error) {
 		Properties: mq.Properties{DeliveryMode: mq.Persistent, Headers: mq.Table{}}}
 	longest := max(len(m.Exchange), len(m.RoutingKey), len(f["vhost"]))
 	for _, h := range parts.Headers {
+		if h.Key == "CC" || h.Key == "BCC" {
+			return parts, nil, api.Errorf(api.CodeInvalidRequest,
+				"the header %s must be an array, which a test message cannot have", h.Key)
+		}
 		m.Headers[h.Key] = string(h.Value)
 		longest = max(longest, len(h.Key))
 	}
