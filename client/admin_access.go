@@ -36,14 +36,14 @@ type AccessCheck struct {
 	// Reason is authorization-off, super-user, tenant-administrator, allow, implied, rabbitmq-permission, rabbitmq-tag,
 	// no-acl-needed, deny, restricted or no-match. Text is the reason as a sentence.
 	Reason, Text string
-	// ACLs are up to 20 of the entries that decide.
+	// ACLs are up to 20 of the entries that decide. They need the describe permission on the cluster.
 	ACLs []ACL
 	// Suggestion is the entry that would allow the operation. It is nil if adding an entry does not help.
 	Suggestion *ACL
 }
 
-// ExplainAccess says why something is allowed or denied. A question about another user needs the describe permission
-// on the cluster.
+// ExplainAccess says why something is allowed or denied. A question about another user or address needs the describe
+// permission on the cluster.
 func (a *Admin) ExplainAccess(ctx context.Context, question AccessQuestion) (AccessExplanation, error) {
 	q := &pb.ExplainAccessRequest{User: question.User, Host: question.Host, Operation: question.Operation,
 		Resource: question.Resource, Name: question.Name, Vhost: question.VHost, RoutingKey: question.RoutingKey}

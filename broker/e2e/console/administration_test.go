@@ -169,6 +169,8 @@ func testAccessReasons(s suite) {
 		}
 	}
 
+	checkWhyHidesACLs(s, ada)
+
 	question := client.AccessQuestion{User: "why-ada", Operation: "write", Resource: "topic", Name: "why-orders"}
 	e, err := s.admin.ExplainAccess(s.Context(), question)
 	s.must(err)
@@ -182,6 +184,22 @@ func testAccessReasons(s suite) {
 		if !errors.Is(err, client.CodeClusterNotAuthorized) {
 			s.Errorf("%s asks about %s: %v", asker.principal, about, err)
 		}
+	}
+}
+
+// checkWhyHidesACLs takes a user who may not list ACLs, and whom one ACL denies to read why-secret.
+func checkWhyHidesACLs(s suite, u user) {
+	question := client.AccessQuestion{User: u.principal.Name, Operation: "read", Resource: "topic", Name: "why-secret"}
+	for want, asker := range []user{u, s.root()} {
+		e, err := asker.client().Admin().ExplainAccess(s.Context(), question)
+		if err != nil || len(e.Checks) != 1 || len(e.Checks[0].ACLs) != want {
+			s.Errorf("%s should see %d ACLs: %+v, %v", asker.principal, want, e, err)
+		}
+	}
+	question.Host = "192.0.2.1"
+	_, err := u.client().Admin().ExplainAccess(s.Context(), question)
+	if !errors.Is(err, client.CodeClusterNotAuthorized) {
+		s.Errorf("a question about another address: %v", err)
 	}
 }
 

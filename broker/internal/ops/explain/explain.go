@@ -59,14 +59,14 @@ type Check struct {
 	Reason    Reason
 	// Text is the reason as a sentence.
 	Text string
-	// ACLs are the entries that decide.
+	// ACLs are the entries that decide. They are left out for a caller who may not list ACLs.
 	ACLs []api.ACL
 	// Suggestion is the entry that would allow the operation. It is nil if adding an entry does not help.
 	Suggestion *api.ACL
 }
 
-// OpExplainAccess lets everybody ask about itself. An answer about another user shows ACLs, so it needs what a list of
-// ACLs needs.
+// OpExplainAccess lets everybody ask what an attempt of its own would show. The entries behind an answer, and answers
+// about another user or address, reveal ACLs, so they need what a list of ACLs needs.
 var OpExplainAccess = ops.Declare(answer, &ops.Op{Name: "ExplainAccess",
 	Resource: api.ResourceCluster, Permission: api.OpDescribe, Tenant: ops.InContext, Authorize: authorize,
 	Narrow: func(g ops.Guard) { g.Arg.(*Request).caller = g.Permissions }})
@@ -78,7 +78,8 @@ func authorize(g ops.Guard) error {
 	if slices.ContainsFunc([]string{user, req.Name, req.VHost}, isForeign) {
 		return g.RefuseOutside()
 	}
-	if user == "" || g.Scoped(user) == g.Who.Principal.Name {
+	ownUser := user == "" || g.Scoped(user) == g.Who.Principal.Name
+	if ownUser && (req.Host == "" || req.Host == g.Who.Host) {
 		return nil
 	}
 	return g.CheckTarget()
@@ -106,6 +107,11 @@ func answer(b api.Broker, ctx context.Context, req Request) (Explanation, error)
 	checks, err := s.checksOf(ctx, b, req)
 	if err != nil {
 		return Explanation{}, err
+	}
+	if req.caller.Who != nil && !req.caller.MayOnCluster(api.OpDescribe) {
+		for i := range checks {
+			checks[i].ACLs = nil
+		}
 	}
 	denied := slices.ContainsFunc(checks, func(c Check) bool { return !c.Allowed })
 	return Explanation{Principal: s.principal(), Host: s.who.Host, Allowed: !denied, Checks: checks}, nil

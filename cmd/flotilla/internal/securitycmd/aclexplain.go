@@ -33,7 +33,8 @@ func aclExplainCommand(a *cli.App) *cobra.Command {
 		Use:   "explain OPERATION",
 		Short: "Explain why an operation is allowed or denied",
 		Long: `Show the authorizer's decision, its reason, and the ACL that would allow a denied operation. A
-question about another user needs the describe permission on the cluster. The exit code is 0 for
+question about another user or address needs the describe permission on the cluster, and so does
+seeing the ACLs that decide. The exit code is 0 for
 both answers.
 
 OPERATION is an operation of ACLs, such as read, or a task: amqp-consume, amqp-publish, mqtt-publish,
