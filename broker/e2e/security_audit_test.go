@@ -53,7 +53,7 @@ var administration = map[string]string{
 
 	"Connections/CloseClientConnection": "CloseClientConnection",
 
-	"Storage/VerifyBackup": "VerifyBackup",
+	"Storage/VerifyBackup": "VerifyBackup", "QueueAdmin/Redrive": "Redrive", "QueueManagement/MoveMessages": "Redrive",
 
 	"Tenants/CreateTenant": "CreateTenant", "Tenants/AlterTenant": "AlterTenant", "Tenants/DeleteTenant": "DeleteTenant",
 
@@ -93,7 +93,7 @@ DescribeCluster DescribeProducers DescribeTransactions ListTransactions Describe
 UpdateFeatures ConsumerGroupHeartbeat ConsumerGroupDescribe ListConfigResources ShareGroupHeartbeat ShareGroupDescribe
 Routing/ListExchanges Routing/ListBindings Routing/ListRoutedQueues Routing/ListConnections Routing/ListConsumers
 Routing/ExportDefinitions Routing/ImportDefinitions
-ShareFetch ShareAcknowledge DescribeShareGroupOffsets QueueAdmin/Redrive QueueManagement/MoveMessages
+ShareFetch ShareAcknowledge DescribeShareGroupOffsets
 QueueManagement/ImportMessages Queues/Send Queues/Receive Queues/Take Queues/Settle
 Queues/Count Queues/Browse Queues/ListSubscribers StreamsGroupHeartbeat StreamsGroupDescribe
 `

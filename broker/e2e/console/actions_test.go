@@ -56,7 +56,7 @@ func actionCases(mirrorSource string) []actionCase {
 		{name: "reset-reader", audited: "AlterReader", fields: slices.Concat(reader, f("to earliest"))},
 		{name: "delete-reader", audited: "AlterReader", fields: reader},
 		{name: "purge-queue", audited: "PurgeQueue", fields: f("queue act-queue")},
-		{name: "redrive", audited: "ConsoleAction", fields: f("queue act-queue.dead")},
+		{name: "redrive", audited: "Redrive", fields: f("queue act-queue.dead")},
 
 		{name: "publish-mqtt", audited: "ConsoleAction", fields: f("topic act/a value v retain 1")},
 		{name: "delete-retained", audited: "DeleteMQTTRetained", fields: f("topic act/a"), mayFail: true},

@@ -17,7 +17,7 @@ import (
 const (
 	// Lock is how long a redrive locks the messages that it receives.
 	Lock = time.Minute
-	// stepMessages is the size of Run's steps. It bounds the duplicates that a crash leaves.
+	// stepMessages is the size of RunRedrive's steps. It bounds the duplicates that a crash leaves.
 	stepMessages = 16
 	// grace is how long a cancelled redrive may take to finish its current message, and to unlock the others.
 	grace = 2 * time.Second
@@ -44,7 +44,7 @@ type RedriveRequest struct {
 }
 
 // Redrive moves the messages that a dead-letter queue holds at its start. Newer messages stay, or a redrive would never
-// end while workers reject what it sends. One goroutine calls either Run, or Step and finally Unlock.
+// end while workers reject what it sends. One goroutine calls Step and finally Unlock, as RunRedrive does.
 type Redrive struct {
 	b   Broker
 	req RedriveRequest
@@ -97,9 +97,29 @@ func (r *Redrive) stepLimit() int {
 	return stepMessages
 }
 
-// Run moves all messages. It calls report after each step, including one that failed, and stops if report fails. It
+// RunRedrive moves all messages of a request, and writes the audit event. It calls started, unless that is nil, with
+// Redrive.Ends. It calls report after each step, including one that failed, and stops if either function fails. It
 // returns CodePolicyViolation if messages remain that it cannot receive.
-func (r *Redrive) Run(ctx context.Context, report func(moved int) error) (err error) {
+func RunRedrive(
+	ctx context.Context, b api.Broker, req RedriveRequest,
+	started func(ends map[int32]record.Offset) error, report func(moved int) error,
+) error {
+	total := 0
+	r, err := NewRedrive(ctx, b, req)
+	if err == nil && started != nil {
+		err = started(r.Ends())
+	}
+	if err == nil {
+		err = r.run(ctx, func(moved int) error {
+			total += moved
+			return report(moved)
+		})
+	}
+	outcome{req, total, err}.audit(ctx, b)
+	return err
+}
+
+func (r *Redrive) run(ctx context.Context, report func(moved int) error) (err error) {
 	defer func() { err = cmp.Or(err, r.Unlock(ctx)) }()
 	for {
 		p, err := r.Step(ctx, r.stepLimit())

@@ -23,7 +23,7 @@ var queueActions = []action{
 	},
 	{
 		Name: "redrive", Group: "Queues", Title: "Redrive dead letters", Button: "Redrive",
-		Does: "queue redrive", plan: planRedrive, run: runRedrive, AuditAs: "topic",
+		Does: "queue redrive", plan: planRedrive, run: runRedrive,
 		About: "Moves messages from a dead-letter queue back to their source queues, or to another topic.",
 		Fields: []field{
 			queueField,

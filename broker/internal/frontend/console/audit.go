@@ -8,7 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
-// performed describes an action that moves messages. The audit log leaves out the calls that such an action makes,
+// performed describes an action that publishes a message. The audit log leaves out the calls that such an action makes,
 // because clients make them all the time.
 type performed struct {
 	action string

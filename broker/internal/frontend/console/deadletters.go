@@ -11,6 +11,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/admin/queueadmin"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -136,12 +137,10 @@ func runRedrive(ctx context.Context, b Broker, f form) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	redrive, err := queueadmin.NewRedrive(ctx, b, req)
-	if err != nil {
-		return "", err
-	}
 	end := time.Now().Add(redriveTime)
-	err = redrive.Run(ctx, func(int) error {
+	err = queueadmin.RunRedrive(ctx, whole(b), req, nil, func(int) error {
+		throttled := max(whole(b).Throttled(api.UsesFetch), whole(b).Throttled(api.UsesProduce))
+		server.Pause(ctx, min(throttled, time.Until(end)))
 		if time.Now().After(end) {
 			return api.Errorf(api.CodeRequestTimedOut, "queue %s: the request timed out, and some messages may remain: "+
 				"try again", req.From.Queue)

@@ -84,13 +84,11 @@ func (s *queueAdminService) redrive(
 		server.Pause(ctx, max(b.Throttled(api.UsesFetch), b.Throttled(api.UsesProduce)))
 		return ctx.Err()
 	}
-	redrive, err := queueadmin.NewRedrive(ctx, b, fromMoveRequest(req))
-	if err == nil {
-		err = report(&pb.RedriveResponse{EndOffsets: convertOffsets[int64](redrive.Ends())})
+	started := func(ends map[int32]record.Offset) error {
+		return report(&pb.RedriveResponse{EndOffsets: convertOffsets[int64](ends)})
 	}
-	if err == nil {
-		err = redrive.Run(ctx, func(moved int) error { return report(&pb.RedriveResponse{Moved: int64(moved)}) })
-	}
+	err := queueadmin.RunRedrive(ctx, b, fromMoveRequest(req), started,
+		func(moved int) error { return report(&pb.RedriveResponse{Moved: int64(moved)}) })
 	return toStatus(s.queues.orStopping(err))
 }
 
