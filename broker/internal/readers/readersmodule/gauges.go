@@ -140,7 +140,7 @@ func (g *gauges) readInFirstPartition(ctx context.Context, topic string) bool {
 // measure leaves out a topic while one of its partitions has no leader, because a partial sum would look like progress.
 //
 // Unless it is attended, it takes only the samples of the history, and only in the topics that are read in partition 0.
-// So a cluster without queues and subscriptions makes no calls.
+// So a cluster without queues and subscriptions makes no calls, and none reads from the object store.
 func (g *gauges) measure(ctx context.Context, attended bool) *surveyed {
 	s, out := g.survey.route.Metadata.Latest(), &surveyed{samples: map[metrics.ReaderKey]metrics.ReaderSample{}}
 	var topics []*metadata.Topic
@@ -160,7 +160,7 @@ func (g *gauges) measure(ctx context.Context, attended bool) *surveyed {
 	if attended && len(refs) > 0 {
 		g.findDeadLetterRoutes(ctx)
 	}
-	for r, m := range g.survey.measure(ctx, topics, refs, false).measures {
+	for r, m := range g.survey.measure(ctx, topics, refs, question{LocalOnly: !attended}).measures {
 		kind, name := r.identify(s)
 		if attended {
 			out.Readers = append(out.Readers, metrics.Backlog{Topic: r.Topic, Kind: g.label(s, r.Topic, kind), Reader: name,

@@ -138,7 +138,7 @@ func (s *survey) onMeasure(ctx context.Context, q question) (a answer, _ error) 
 		}
 		partitions, ok := s.ledHere(sh)
 		for _, p := range partitions {
-			ok = ok && ctx.Err() == nil && s.measureIn(matching, p, sums, q.Positions) == nil
+			ok = ok && ctx.Err() == nil && s.measureIn(matching, p, sums, &q) == nil
 		}
 		a.Topics = append(a.Topics, outcome{Topic: sh.Topic, Failed: !ok})
 		a.Measures = append(a.Measures, sums...)
@@ -147,7 +147,7 @@ func (s *survey) onMeasure(ctx context.Context, q question) (a answer, _ error) 
 }
 
 // measureIn adds one partition to the sums. ctx bounds only the wait for filters.
-func (s *survey) measureIn(ctx context.Context, p led, sums []measure, positions bool) error {
+func (s *survey) measureIn(ctx context.Context, p led, sums []measure, q *question) error {
 	var cursors map[string]queue.Counts
 	ages := map[record.Offset]int64{} // many subscriptions are at the same offset
 	for i := range sums {
@@ -168,10 +168,14 @@ func (s *survey) measureIn(ctx context.Context, p led, sums []measure, positions
 		if !sums[i].Cursor {
 			part.Rates = p.queue.Rates(sums[i].Name)
 		}
-		if part.Backlog > 0 {
+		switch {
+		case part.Backlog == 0:
+		case q.LocalOnly && c.Oldest < p.log.LocalStart():
+			part.AgeMs = readers.Unknown
+		default:
 			part.AgeMs = ageOf(p.log, c.Oldest, ages)
 		}
-		if positions {
+		if q.Positions {
 			part.Positions = []position{{p.number, c.Oldest}}
 		}
 		sums[i].add(&part)

@@ -43,7 +43,7 @@ func (s queueSource) readers(ctx context.Context, q module.ReaderQuery) (list re
 	if err != nil || len(refs) == 0 {
 		return list, err
 	}
-	found := s.survey.measure(ctx, []*metadata.Topic{t}, refs, q.Name != "")
+	found := s.survey.measure(ctx, []*metadata.Topic{t}, refs, question{Positions: q.Name != ""})
 	if found.failed[t.Name] {
 		return list, errNoLeader(t)
 	}

@@ -49,6 +49,8 @@ type question struct {
 	Cursors, Positions bool
 	// Filter limits an estimate.
 	Filter readers.Filter
+	// LocalOnly leaves an age unknown if only the object store has its record.
+	LocalOnly bool
 }
 
 // share has the partitions of a topic that one broker leads, and the readers to measure there.
@@ -93,6 +95,7 @@ func questionFields(f *calls.Fields, q *question) {
 	calls.Bool(f, &q.Positions)
 	calls.String(f, &q.Filter.Text)
 	calls.String(f, &q.Filter.Kind)
+	calls.Bool(f, &q.LocalOnly)
 }
 
 func refFields(f *calls.Fields, r *ref) {
@@ -207,13 +210,13 @@ func (s *survey) estimate(ctx context.Context, topics []*metadata.Topic, cursors
 }
 
 // measure is the second round. It skips the topics that none of the readers reads.
-func (s *survey) measure(ctx context.Context, topics []*metadata.Topic, refs []ref, positions bool) *findings {
+func (s *survey) measure(ctx context.Context, topics []*metadata.Topic, refs []ref, q question) *findings {
 	byTopic := map[string][]ref{}
 	for _, r := range refs {
 		byTopic[r.Topic] = append(byTopic[r.Topic], r)
 	}
 	topics = slices.DeleteFunc(slices.Clone(topics), func(t *metadata.Topic) bool { return byTopic[t.Name] == nil })
-	return s.ask(ctx, methodMeasure, question{Positions: positions}, topics, byTopic)
+	return s.ask(ctx, methodMeasure, q, topics, byTopic)
 }
 
 func (s *survey) ask(
@@ -227,7 +230,7 @@ func (s *survey) ask(
 	var wg panics.WaitGroup
 	for leader, shares := range s.byLeader(topics, refs) {
 		wg.Go(func() {
-			a := s.askLeader(ctx, method, leader, question{shares, q.Cursors, q.Positions, q.Filter})
+			a := s.askLeader(ctx, method, leader, question{shares, q.Cursors, q.Positions, q.Filter, q.LocalOnly})
 			mu.Lock()
 			defer mu.Unlock()
 			found.add(&a)
