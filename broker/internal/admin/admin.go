@@ -4,6 +4,7 @@ package admin
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -79,6 +80,7 @@ type Admin struct {
 	pushes pushIndex
 
 	described described
+	rulesMu   sync.Mutex // held while rules are built
 }
 
 // Init must precede all other calls. Parts that start before the metadata may hold the Admin's methods already.

@@ -19,12 +19,25 @@ type rulesAt struct {
 
 // RulesNow are the rules in force. They are made anew when entries have changed.
 func (ad *Admin) RulesNow() *acl.Rules {
-	s := ad.node.Latest()
-	r := ad.rules.Load()
-	if r == nil || r.revision != s.ACLRevision {
-		r = &rulesAt{acl.NewClusterRules(s, ad.cfg.SuperUsers, ad.node.Latest), s.ACLRevision}
-		ad.rules.Store(r)
+	if r := ad.rules.Load(); r != nil && r.revision == ad.node.Latest().ACLRevision {
+		return r.Rules
 	}
+	return ad.rebuildRules()
+}
+
+// rebuildRules indexes the entries. Every request needs the result after a change, so the first caller does the work
+// and the others wait for it.
+func (ad *Admin) rebuildRules() *acl.Rules {
+	needed := ad.node.Latest().ACLRevision
+	ad.rulesMu.Lock()
+	defer ad.rulesMu.Unlock()
+	s := ad.node.Latest()
+	// Rules that were built during the wait serve if they include the change that this caller has seen.
+	if r := ad.rules.Load(); r != nil && needed <= r.revision && r.revision <= s.ACLRevision {
+		return r.Rules
+	}
+	r := &rulesAt{acl.NewClusterRules(s, ad.cfg.SuperUsers, ad.node.Latest), s.ACLRevision}
+	ad.rules.Store(r)
 	return r.Rules
 }
 
