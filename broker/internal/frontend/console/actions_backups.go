@@ -82,8 +82,7 @@ func planOnBackup(ctx context.Context, b Broker, f form) (p plan, found storage.
 	if i < 0 {
 		return p, found, nil, api.Errorf(api.CodeInvalidRequest, "there is no backup with the ID %q", f["backup"])
 	}
-	p.Heads = backupHeads
-	p.row(backupCells(all[i])...)
+	p.table = tableOfOne(backupHeads, backupCells(all[i]))
 	return p, all[i], all, nil
 }
 

@@ -62,10 +62,10 @@ var mirrorActions = []action{
 		Fields: []field{
 			mirrorField,
 			{Name: "mode", Label: "Mode", Kind: "choice", Options: []option{
-				{"", "wait until it has caught up (stop the source's producers first)"},
+				{"", "wait until it has caught up"},
 				{"switchover", "switch over: the source becomes a mirror of this cluster"},
 				{"force", "force: do not contact the source, and lose the lag"},
-				{"cancel", "cancel a failed switchover"}}},
+				{"cancel", "cancel a failed switchover"}}, Hint: "To wait, stop the source's producers first."},
 			{Name: "allow-state-loss", Label: "Switch over without the state that the preview lists", Kind: "check"},
 			{Name: "wait", Label: "Seconds to wait", Kind: "number", Optional: true, Hint: "Empty: 60. At most 3,600."},
 		},
@@ -165,10 +165,8 @@ func mirrorVerb(
 
 // planShowing returns a plan that shows a mirror, and holds only while the mirror has this source and state.
 func planShowing(m mirror.Status, words ...string) plan {
-	p := plan{table: table{Heads: mirrorHeads}, State: fmt.Sprintln(m.SourceClusterID, m.Topics, m.State),
+	return plan{table: tableOfOne(mirrorHeads, mirrorCells(m)), State: fmt.Sprintln(m.SourceClusterID, m.Topics, m.State),
 		Command: command(append([]string{"mirror"}, words...)...)}
-	p.row(mirrorCells(m)...)
-	return p
 }
 
 func planOnMirror(ctx context.Context, b Broker, f form, verb string) (plan, mirror.Status, error) {

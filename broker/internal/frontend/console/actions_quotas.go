@@ -124,9 +124,9 @@ func planSetQuota(ctx context.Context, b Broker, f form) (plan, error) {
 			f.flags(slices.Sorted(maps.Keys(quotaLimits))...))...)}
 	for _, limit := range slices.Sorted(maps.Keys(c.Set)) {
 		if before, set := now[limit]; !set {
-			p.row(limit, "none", quotaValue(c.Set[limit]))
+			p.row(limit, "none", quotaValue(limit, c.Set[limit]))
 		} else if before != c.Set[limit] {
-			p.row(limit, quotaValue(before), quotaValue(c.Set[limit]))
+			p.row(limit, quotaValue(limit, before), quotaValue(limit, c.Set[limit]))
 		}
 	}
 	p.Nothing = len(p.Rows) == 0
@@ -166,7 +166,7 @@ func planRemoveQuota(ctx context.Context, b Broker, f form) (plan, error) {
 		State: fmt.Sprint(now), Command: command(slices.Concat([]string{"quota", "remove"},
 			f.flags("principal", "client-id", "address"), c.Unset)...)}
 	for _, limit := range c.Unset {
-		p.row(limit, quotaValue(now[limit]))
+		p.row(limit, quotaValue(limit, now[limit]))
 	}
 	return p, alterQuota(ctx, b, c, true)
 }

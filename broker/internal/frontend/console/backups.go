@@ -14,6 +14,9 @@ import (
 
 var backupHeads = []string{"Backup", "Time", "Cluster", "Topics", "Size", "Uploaded", "Kind", "State"}
 
+// clusterIDRunes of a cluster's random ID tell the clusters of one object store apart.
+const clusterIDRunes = 9
+
 func backupCells(b storage.Backup) []string {
 	kind, state := "manual", "complete"
 	if b.Scheduled {
@@ -22,8 +25,8 @@ func backupCells(b storage.Backup) []string {
 	if b.Gaps != "" {
 		state = "lacks records:\n" + strings.TrimSpace(b.Gaps)
 	}
-	return []string{b.ID, timeOf(b.Time.UnixMilli()), b.ClusterID, countOf(b.Topics), bytesOf(b.Bytes),
-		bytesOf(b.UploadedBytes), kind, cmp.Or(b.Problem, state)}
+	return []string{b.ID, b.Time.UTC().Format("2006-01-02 15:04 UTC"), shortened(b.ClusterID, clusterIDRunes),
+		countOf(b.Topics), bytesOf(b.Bytes), bytesOf(b.UploadedBytes), kind, cmp.Or(b.Problem, state)}
 }
 
 func listBackups(ctx context.Context, b Broker) ([]storage.Backup, error) {

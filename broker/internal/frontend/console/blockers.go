@@ -83,13 +83,12 @@ func (b blockers) troubles(offsets []api.GroupOffset) (list []trouble) {
 }
 
 func transactionTrouble(t *readers.OpenTransaction) trouble {
-	open := max(time.Since(time.UnixMilli(t.SinceMs)), 0).Truncate(time.Second)
 	next := command("txn", "list")
 	if t.ID != "" {
 		next = command("txn", "describe", t.ID)
 	}
 	return trouble{
-		What: fmt.Sprintf("The group has reached %s, which has been open for %s.", t.Title(), durationOf(open)),
+		What: fmt.Sprintf("The group has reached %s, which has been open for %s.", t.Title(), ageOf(t.SinceMs)),
 		Next: "Consumers with read_committed wait until it commits, aborts or times out. Check its producer: " + next,
 	}
 }

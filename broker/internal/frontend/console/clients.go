@@ -189,9 +189,9 @@ func planCloseConnection(ctx context.Context, b Broker, f form) (plan, error) {
 	if len(p.Rows) == 0 {
 		return plan{}, clients.NotOpen(f["id"])
 	}
-	p.Text = fmt.Sprintf("Closes connection %s at broker %d. Its unacknowledged messages are delivered again, and what "+
-		"exists only for it ends, as after any disconnect: exclusive queues are deleted with their messages, and an MQTT "+
-		"will is published. The client may reconnect.", f["id"], list.Connections[0].Broker)
+	p.Text = fmt.Sprintf("Closes connection %s at broker %d.", f["id"], list.Connections[0].Broker)
+	p.Notes = []string{"As after any disconnect, its unacknowledged messages are delivered again, its exclusive queues " +
+		"are deleted with their messages, and its MQTT will is published. The client may reconnect."}
 	return p, nil
 }
 

@@ -11,11 +11,14 @@ import (
 // and their dead letters in positive ones. All lengths are in the units of the SVG's view box.
 const (
 	flowNodeWidth, flowNodeHeight = 200, 64
-	flowGapX, flowGapY            = 104, 12
+	// flowGapX leaves room for the labels of edges. Two columns without a label between them have flowPlainGapX.
+	flowGapX, flowPlainGapX, flowGapY = 104, 52, 12
+	// flowFitWidthMax is the widest diagram whose text stays legible when it shrinks to the width of a laptop's window.
+	flowFitWidthMax = 1600
 	// flowUnitsPerEm scales the diagram with the page's font.
 	flowUnitsPerEm = 15
 	// flowNameRunes, flowLineRunes and flowLabelRunes fit a node's name, its other lines, and the label of an edge.
-	flowNameRunes, flowLineRunes, flowLabelRunes = 23, 30, 14
+	flowNameRunes, flowLineRunes, flowLabelRunes = 20, 30, 14
 )
 
 // flowGroup is the nodes of one sort in one column. A group has at most flowGroupMax nodes, and one for all others.
@@ -124,16 +127,19 @@ func (g *flowGraph) arrange() {
 		columns[n.column] = append(columns[n.column], n)
 		tallest = max(tallest, len(columns[n.column]))
 	}
-	const stepX, stepY = flowNodeWidth + flowGapX, flowNodeHeight + flowGapY
-	g.Width, g.Height, g.Nodes = len(columns)*stepX-flowGapX, tallest*stepY-flowGapY, nil
-	for i, column := range slices.Sorted(maps.Keys(columns)) {
+	const stepY = flowNodeHeight + flowGapY
+	g.Height, g.Nodes = tallest*stepY-flowGapY, nil
+	x := 0
+	for _, column := range slices.Sorted(maps.Keys(columns)) {
 		for j, n := range columns[column] {
-			n.X, n.Y = i*stepX, (tallest-len(columns[column]))*stepY/2+j*stepY
+			n.X, n.Y = x, (tallest-len(columns[column]))*stepY/2+j*stepY
 			if n.others > 0 {
 				n.Name = "and " + countOf(n.others) + " more"
 			}
 			g.Nodes = append(g.Nodes, n)
 		}
+		g.Width = x + flowNodeWidth
+		x = g.Width + gapAfter(columns[column])
 	}
 	for _, n := range g.Nodes {
 		for _, e := range n.Edges {
@@ -142,9 +148,23 @@ func (g *flowGraph) arrange() {
 	}
 }
 
+// gapAfter returns the room that the edges from a column need. Edges that fan out widely need as much as labels do.
+func gapAfter(column []*flowNode) int {
+	const plainEdgesMax = 3
+	edges := 0
+	for _, n := range column {
+		edges += len(n.Edges)
+		if edges > plainEdgesMax || slices.ContainsFunc(n.Edges, func(e *flowEdge) bool { return e.Label != "" }) {
+			return flowGapX
+		}
+	}
+	return flowPlainGapX
+}
+
 func (e *flowEdge) place(from *flowNode) {
 	x1, y1, x2, y2 := from.X+flowNodeWidth, from.Y+flowNodeHeight/2, e.To.X, e.To.Y+flowNodeHeight/2
-	e.Path = fmt.Sprintf("M%d %dC%d %d %d %d %d %d", x1, y1, x1+flowGapX/2, y1, x2-flowGapX/2, y2, x2, y2)
+	bend := min(max(x2-x1, flowPlainGapX), flowGapX) / 2
+	e.Path = fmt.Sprintf("M%d %dC%d %d %d %d %d %d", x1, y1, x1+bend, y1, x2-bend, y2, x2, y2)
 	e.LabelX, e.LabelY, e.Anchor = x1+4, y1-6, "start"
 	if e.To.column > 0 || len(from.Edges) > 1 {
 		e.LabelX, e.LabelY, e.Anchor = x2-10, y2-6, "end"
@@ -153,6 +173,9 @@ func (e *flowEdge) place(from *flowNode) {
 
 // WidthEm is the width at which the diagram's text has the size of the page's.
 func (g *flowGraph) WidthEm() int { return g.Width/flowUnitsPerEm + 1 }
+
+// Fits is false for a diagram that scrolls instead of shrinking.
+func (g *flowGraph) Fits() bool { return g.Width <= flowFitWidthMax }
 
 // ShortKind, ShortName and ShortDetail fit into the node.
 func (n *flowNode) ShortKind() string   { return shortened(n.Kind, flowLineRunes) }

@@ -17,7 +17,7 @@ import (
 // functions are what templates can call.
 var functions = template.FuncMap{
 	"bytes": bytesOf, "count": func(n any) string { return countOf(integerOf(n)) }, "duration": durationOf,
-	"time": timeOf, "version": func() string { return version },
+	"time": timeOf, "age": ageOf, "host": hostOfMember, "version": func() string { return version },
 	"plural": func(n any, noun string) string { return plural(integerOf(n), noun) },
 	"link":   link, "join": joinIDs, "dict": dict,
 }
@@ -89,6 +89,14 @@ func timeOf(ms int64) string {
 	}
 	return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z")
 }
+
+// ageOf writes the time that has passed since Unix milliseconds, in whole seconds.
+func ageOf(ms int64) string {
+	return durationOf(max(time.Since(time.UnixMilli(ms)), 0).Truncate(time.Second))
+}
+
+// hostOfMember removes the slash that Kafka puts before the address of a group's member.
+func hostOfMember(clientHost string) string { return strings.TrimPrefix(clientHost, "/") }
 
 // integerOf converts a template's argument, which may have any integer type.
 func integerOf(n any) int64 {

@@ -158,7 +158,7 @@ func groupPage(q *request) (any, string, error) {
 		if t == nil {
 			who := cmp.Or(m.InstanceID, m.ClientID, m.MemberID)
 			t = &trouble{
-				What: fmt.Sprintf("%s at %s has committed nothing for %s despite lag.", who, m.ClientHost,
+				What: fmt.Sprintf("%s at %s has committed nothing for %s despite lag.", who, hostOfMember(m.ClientHost),
 					durationOf(quiet.Truncate(time.Minute))),
 				Next: "Check that consumer: it may be stuck on a record or failing repeatedly.",
 			}

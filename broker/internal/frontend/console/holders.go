@@ -46,8 +46,7 @@ func linkMessages(q *request, ref api.QueueRef, list []api.Delivery, rows []mess
 		if h.User != "" {
 			who += " of user " + h.User
 		}
-		since := max(time.Since(time.UnixMilli(h.SinceMs)), 0).Truncate(time.Second)
-		held[i].State = fmt.Sprintf("held by %s for %s, since %s", who, durationOf(since), timeOf(h.SinceMs))
+		held[i].State, held[i].HeldMs = fmt.Sprintf("held by %s for %s", who, ageOf(h.SinceMs)), h.SinceMs
 		held[i].Links.Connection, held[i].Links.Address = connectionLink(h.Address), h.Address
 	}
 }

@@ -204,6 +204,17 @@ func (t *table) row(cells ...string) {
 	t.Rows = append(t.Rows, cells)
 }
 
+// tableOfOne turns the single row of a wide list into a table that fits beside a form. It leaves out empty cells.
+func tableOfOne(heads, cells []string) table {
+	t := table{Heads: []string{heads[0], cells[0]}}
+	for i := 1; i < len(heads); i++ {
+		if cells[i] != "" {
+			t.row(heads[i], cells[i])
+		}
+	}
+	return t
+}
+
 var (
 	topicField    = field{Name: "topic", Label: "Topic", Kind: "text"}
 	groupField    = field{Name: "group", Label: "Group", Kind: "text"}

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -52,6 +53,14 @@ func (v *doView) Secrets() (out []field) {
 		}
 	}
 	return out
+}
+
+// Account names whose secrets these are, so that a password manager does not store them as the operator's own.
+func (v *doView) Account() string {
+	if admin := v.Form["admin"]; admin != "" {
+		return admin + "@" + v.Form["tenant"]
+	}
+	return cmp.Or(v.Form["user"], v.Form["source-user"], v.Form["mirror"])
 }
 
 // Hidden is what the confirmation sends besides the secrets.

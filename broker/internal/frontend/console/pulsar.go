@@ -119,6 +119,9 @@ func pulsarPage(q *request) (any, string, error) {
 	}
 	v.Rows, v.Pager = choose(q, slices.Concat(managed, others), func(t pulsarTopicRow) string { return t.Name })
 	q.addPulsarSubscriptions(v.Rows)
+	slices.SortStableFunc(v.Rows, func(a, b pulsarTopicRow) int { // those without subscriptions end the page
+		return min(len(b.Subscriptions), 1) - min(len(a.Subscriptions), 1)
+	})
 	return v, "", nil
 }
 

@@ -64,7 +64,7 @@ type queueView struct {
 	queueRow
 	Producers producersView
 	Troubles  []trouble
-	Charts    []chart
+	Sent      chart
 	History   readerChartsView
 	Topic     string // that has its messages
 	Letters   bool   // its messages are dead letters
@@ -78,6 +78,7 @@ type messageRow struct {
 	Timestamp  int64 // Unix ms
 	Key, Value content
 	State      string
+	HeldMs     int64 // when its consumer got it, or 0
 	Deliveries int
 	Links      messageLinks
 }
@@ -104,7 +105,7 @@ func queuePage(q *request) (any, string, error) {
 	if err != nil {
 		return nil, name, err
 	}
-	v.Charts = []chart{newChart("Sent", history(series).sum(api.ProducedRecords, nil), perSecond(countOf[int64]))}
+	v.Sent = newChart("Sent", history(series).sum(api.ProducedRecords, nil), perSecond(countOf[int64]))
 	// Who may only describe the queue sees no messages.
 	list, err := q.broker.BrowseMessages(q.Context(),
 		api.BrowseRequest{QueueRef: d.Ref(), Partition: -1, Max: messagesShown})

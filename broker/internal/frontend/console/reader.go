@@ -115,8 +115,8 @@ func membersOfReader(q *request, r readerRow) (out []readerClient, _ error) {
 	inTopic := func(tp api.TopicPartition) bool { return tp.Topic == r.Topic }
 	for _, m := range d.Members {
 		if slices.Contains(m.Topics, r.Topic) || slices.ContainsFunc(m.Assigned, inTopic) {
-			out = append(out, readerClient{Name: cmp.Or(m.InstanceID, m.MemberID), Client: m.ClientID, Address: m.ClientHost,
-				Link: link("/clients", "find", m.ClientID)})
+			out = append(out, readerClient{Name: cmp.Or(m.InstanceID, m.MemberID), Client: m.ClientID,
+				Address: hostOfMember(m.ClientHost), Link: link("/clients", "find", m.ClientID)})
 		}
 	}
 	return out, err

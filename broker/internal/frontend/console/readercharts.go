@@ -7,16 +7,13 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/readers"
 )
 
-// readerChartsView is the data of the template "reader-charts".
+// readerChartsView has the charts of a reader's history.
 type readerChartsView struct {
 	Charts []chart
 	// Missing says why there are no charts.
 	Missing string
 	Command string
 }
-
-// Limit is the number of queues and subscriptions that each broker always samples.
-func (readerChartsView) Limit() int { return readers.ListMax }
 
 // queueCharts returns the charts of a queue's own workers, or of one of its subscriptions.
 func queueCharts(q *request, of api.QueueRef) readerChartsView {

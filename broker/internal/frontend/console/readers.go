@@ -133,7 +133,7 @@ func readerListPage(q *request) (any, string, error) {
 	return v, "", err
 }
 
-// search ranks readers by estimates, and then asks for the exact figures of those that are shown.
+// search ranks readers by estimates, and then sorts those that are shown by their exact figures.
 func (v *readerListView) search(q *request, filter readers.Filter) error {
 	ctx, cancel := context.WithTimeout(q.Context(), readersWait)
 	defer cancel()
@@ -156,6 +156,7 @@ func (v *readerListView) search(q *request, filter readers.Filter) error {
 		}
 		v.Rows[i] = row
 	})
+	slices.SortStableFunc(v.Rows, func(x, y readerRow) int { return cmp.Compare(y.Backlog, x.Backlog) })
 	return nil
 }
 

@@ -42,6 +42,9 @@ type progressRow struct {
 	Link, Connection string
 }
 
+// probablyDead is the title of an unknown state with a dead letter, which may be that of an equal message.
+const probablyDead = "probably dead-lettered"
+
 // stateTitles has the states in the order of the page's tally.
 var stateTitles = []struct {
 	state readers.State
@@ -50,11 +53,14 @@ var stateTitles = []struct {
 	{readers.Waiting, "waiting"}, {readers.Scheduled, "scheduled"}, {readers.InFlight, "in flight"},
 	{readers.Done, "done"}, {readers.Filtered, "filtered out"}, {readers.DeadLettered, "dead-lettered"},
 	{readers.Expired, "expired"}, {readers.BeforeStart, "before its start"}, {readers.Skipped, "skipped"},
-	{readers.Undetermined, "unknown"},
+	{readers.Undetermined, "unknown"}, {"", probablyDead},
 }
 
 // Title names the state.
 func (r progressRow) Title() string {
+	if r.State == readers.Undetermined && r.DeadLetter != nil {
+		return probablyDead
+	}
 	for _, s := range stateTitles {
 		if s.state == r.State {
 			return s.title
@@ -63,9 +69,12 @@ func (r progressRow) Title() string {
 	return string(r.State)
 }
 
-// Alarming is true for the states in which the reader has lost the message.
-func (r progressRow) Alarming() bool {
-	return r.State == readers.DeadLettered || r.State == readers.Expired
+// Alarming is true if the reader has lost the message, or probably has.
+func (r progressRow) Alarming() bool { return r.DeadLetter != nil || r.State == readers.Expired }
+
+// Pending is true if the reader has yet to finish with the message.
+func (r progressRow) Pending() bool {
+	return r.State == readers.Waiting || r.State == readers.Scheduled || r.State == readers.InFlight
 }
 
 func recordLink(topic string, partition int32, offset record.Offset) string {
@@ -78,7 +87,7 @@ func connectionLink(address string) string {
 		return ""
 	}
 	if _, _, err := net.SplitHostPort(address); err != nil {
-		return link("/clients", "address", strings.TrimPrefix(address, "/"))
+		return link("/clients", "address", address)
 	}
 	return link("/connection", "address", address)
 }
@@ -140,13 +149,13 @@ func (v *recordView) showTrace(q *request, trace *readers.Trace) {
 	for _, u := range trace.Unavailable {
 		v.Notes = append(v.Notes, u.Sentence())
 	}
-	rows, counts := make([]progressRow, len(trace.Readers)), map[readers.State]int{}
+	rows, counts := make([]progressRow, len(trace.Readers)), map[string]int{}
 	for i, p := range trace.Readers {
 		rows[i].Progress = p
-		counts[p.State]++
+		counts[rows[i].Title()]++
 	}
 	for _, s := range stateTitles {
-		if n := counts[s.state]; n > 0 {
+		if n := counts[s.title]; n > 0 {
 			v.Tally = append(v.Tally, stateCount{s.title, n})
 		}
 	}

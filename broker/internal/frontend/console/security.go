@@ -131,7 +131,14 @@ func quotaCells(e api.QuotaEntity) []string {
 	return []string{user, part(e.ClientID), part(e.IP)}
 }
 
-func quotaValue(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
+// quotaValue writes a limit exactly, and a large rate of bytes also with its unit.
+func quotaValue(limit string, v float64) string {
+	exact := strconv.FormatFloat(v, 'f', -1, 64)
+	if (limit == api.ProduceRate || limit == api.FetchRate) && v >= 1000 {
+		return exact + " (" + bytesOf(int64(v)) + "/s)"
+	}
+	return exact
+}
 
 func quotasPage(q *request) (any, string, error) {
 	all, err := whole(q.broker).DescribeQuotas(q.Context(), api.QuotaFilter{})
@@ -148,7 +155,7 @@ func quotasPage(q *request) (any, string, error) {
 	for _, one := range all {
 		var limits []string
 		for _, key := range slices.Sorted(maps.Keys(one.Limits)) {
-			limits = append(limits, key+" = "+quotaValue(one.Limits[key]))
+			limits = append(limits, key+" = "+quotaValue(key, one.Limits[key]))
 		}
 		cells := quotaCells(one.Entity)
 		entity := []any{"principal", cells[0], "client-id", cells[1], "address", cells[2]}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
@@ -58,7 +59,8 @@ func describeCommit(r *module.Traced, d *api.GroupDescription, q module.MessageQ
 			committed))
 		return
 	}
-	r.Holder = readers.Holder{Consumer: d.Members[member].ClientID, Address: d.Members[member].ClientHost}
+	host := strings.TrimPrefix(d.Members[member].ClientHost, "/") // Kafka's form of an address begins with a slash
+	r.Holder = readers.Holder{Consumer: d.Members[member].ClientID, Address: host}
 	r.Set(readers.Waiting, fmt.Sprintf("The group has committed offset %d. The member that has the partition may "+
 		"have fetched the message already.", committed))
 }
