@@ -29,22 +29,28 @@ type accessCheckJSON struct {
 
 func aclExplainCommand(a *cli.App) *cobra.Command {
 	var q client.AccessQuestion
+	var topic string
 	cmd := &cobra.Command{
 		Use:   "explain OPERATION",
 		Short: "Explain why an operation is allowed or denied",
 		Long: `Show the authorizer's decision, its reason, and the ACL that would allow a denied operation. A
 question about another user or address needs the describe permission on the cluster, and so does
-seeing the ACLs that decide. The exit code is 0 for
-both answers.
+seeing the ACLs that decide. The exit code is 0 for both answers.
 
 OPERATION is an operation of ACLs, such as read, or a task: amqp-consume, amqp-publish, mqtt-publish,
 mqtt-subscribe or rabbitmq-admin. A task takes no --resource.`,
-		Example: `  flotilla acl explain write --principal User:alice --name orders
+		Example: `  flotilla acl explain write --principal User:alice --topic orders
   flotilla acl explain read --resource group --name billing
   flotilla acl explain amqp-publish --principal User:alice --name events --routing-key order.paid`,
 		Args: cli.ExactArgs("OPERATION"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			q.Operation = args[0]
+			if topic != "" {
+				if q.Name != "" || q.Resource != "topic" {
+					return cli.UsageErrorf("--topic replaces --resource and --name")
+				}
+				q.Name = topic
+			}
 			return a.WithAdmin(func(admin *client.Admin) error {
 				e, err := admin.ExplainAccess(cmd.Context(), q)
 				if err != nil {
@@ -61,9 +67,10 @@ mqtt-subscribe or rabbitmq-admin. A task takes no --resource.`,
 	fs.StringVar(&q.Host, "host", "", "client IP address; empty: the caller's")
 	fs.StringVar(&q.Resource, "resource", "topic", "topic, group, cluster, transactional-id, subject or mqtt-topic")
 	fs.StringVar(&q.Name, "name", "", "name of the resource, queue, exchange or MQTT topic")
+	fs.StringVar(&topic, "topic", "", "short for --resource topic --name TOPIC")
 	fs.StringVar(&q.VHost, "vhost", "", "virtual host of an AMQP task; empty: the default one")
 	fs.StringVar(&q.RoutingKey, "routing-key", "", "routing key for amqp-publish")
-	cli.CLIOnly(cmd, "principal", "host", "resource", "name", "vhost", "routing-key")
+	cli.CLIOnly(cmd, "principal", "host", "resource", "name", "topic", "vhost", "routing-key")
 	return cmd
 }
 

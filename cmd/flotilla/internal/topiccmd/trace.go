@@ -129,7 +129,11 @@ func writeTrace(w io.Writer, trace *client.MessageTrace) {
 	t := cli.NewTable("READER", "KIND", "STATE", "DETAILS")
 	for i := range trace.Readers {
 		r := &trace.Readers[i]
-		t.Row(r.Name, r.Kind, r.State, cli.Dash(detailsOf(r)))
+		state := r.State
+		if state == "unknown" && r.DeadLetter != nil {
+			state = "probably dead-lettered"
+		}
+		t.Row(r.Name, r.Kind, state, cli.Dash(detailsOf(r)))
 	}
 	t.Write(w)
 	if trace.Omitted > 0 {
