@@ -37,6 +37,7 @@ func chromium(t *testing.T) context.Context {
 		chromedp.ExecPath(path), chromedp.UserDataDir(t.TempDir()), chromedp.Headless, chromedp.NoFirstRun,
 		chromedp.NoDefaultBrowserCheck, flag("disable-gpu"), flag("disable-quic"), flag("disable-background-networking"),
 		flag("disable-component-update"), flag("disable-sync"), flag("hide-scrollbars"), flag("disable-dev-shm-usage"),
+		flag("ignore-certificate-errors"), // the tests issue the certificates of their brokers
 	}
 	if os.Geteuid() == 0 {
 		opts = append(opts, chromedp.NoSandbox)
@@ -69,8 +70,13 @@ type tab struct {
 // open begins at the console's first page.
 func open(t *testing.T, browser context.Context, addr string) *tab {
 	t.Helper()
+	return openURL(t, browser, "http://"+addr)
+}
+
+func openURL(t *testing.T, browser context.Context, url string) *tab {
+	t.Helper()
 	ctx, cancel := chromedp.NewContext(browser)
-	p := &tab{t: t, ctx: ctx, url: "http://" + addr}
+	p := &tab{t: t, ctx: ctx, url: url}
 	messages, done := chromedp.Console(ctx), make(chan struct{})
 	go func() {
 		defer close(done)

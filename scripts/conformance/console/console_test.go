@@ -193,11 +193,13 @@ func (p *tab) records(c *cluster) {
 	p.sees("just now") // by itself
 
 	p.visit("/topic?name=orders")
-	p.sees(markup("client")+" at 127.0.0.1", "console at 127.0.0.1", "the oldest record expires in 59 min")
+	p.seesRow(markup("client"), "kafka", "127.0.0.1")
+	p.seesRow("console", "127.0.0.1")
+	p.sees("the oldest record expires in 59 min")
 	p.click("Cluster")
 	p.click("connected clients")
 	p.sees(markup("client"), "kgo")
-	if title := ask[string](p, `document.title`); title != "Kafka clients · Flotilla" {
+	if title := ask[string](p, `document.title`); title != "Connections · Flotilla" {
 		c.t.Errorf("markup was run: the title is %q", title)
 	}
 }
