@@ -65,6 +65,8 @@ func (s *site) access(p *tab) {
 	own.follow("Why is this denied?")
 	own.sees("Denied for User:grace", "--operation describe --cluster")
 	own.heard() // the browser has reported the status of the refusal
+	own.followAt("//header" + control("Log out"))
+	own.sees("Password")
 
 	p.followIn("User:grace", "Delete")
 	p.follow("Delete ACL")
@@ -147,6 +149,19 @@ func (s *site) tenant(p *tab) {
 		return err
 	})
 	p.seesRow("acme", "3 of 3")
+
+	own := s.logIn(1, "owner@acme")
+	own.lacks("Backups", "Decommission")
+	own.snapshot("tenant-cluster")
+	own.menu("Topics")
+	own.seesRow("own")
+	own.lacks("orders")
+	own.follow("own", "Flow diagram")
+	own.sees("Flow of own")
+	own.menu("Cluster", "Connections")
+	own.seesRow("kafka", "owner")
+	own.lacks("checkout", "thermometer")
+	own.snapshot("tenant-clients")
 }
 
 func (s *site) backup(p *tab) {

@@ -131,6 +131,7 @@ var tour = []tourPage{
 	{"groups", "/groups", true}, {"group", "/group?name=ledger", false}, {"queues", "/queues", false},
 	{"queue", "/queue?name=invoices", false}, {"queue-dead", "/queue?name=invoices-failed", false},
 	{"amqp", "/routing", false}, {"amqp-bindings", "/routing?show=bindings", true},
+	{"amqp-exchanges", "/routing?show=exchanges", false}, {"amqp-connections", "/routing?show=connections", true},
 	{"amqp-consumers", "/routing?show=consumers", true}, {"mqtt", "/mqtt", true},
 	{"mqtt-session", "/mqtt/session?client=tablet", false}, {"retained", "/mqtt/retained", true},
 	{"pulsar", "/pulsar", false}, {"pulsar-topic", "/pulsar?topic=prices", false}, {"kinesis", "/kinesis", false},
