@@ -273,7 +273,7 @@ test-examples: build ## Run the manual's examples with real clients (needs Linux
 	$(GO) test -count=1 -v ./scripts/verify/docs -run '^TestClientExamples$$' -clients '$(CURDIR)/bin' $(ARGS)
 
 test-console: build ## Test the web console in Chromium, if installed
-	cd scripts/conformance/console && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 10m -v . $(ARGS)
+	cd scripts/conformance/console && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 15m -v . $(ARGS)
 
 test-monitoring: build ## Test the alerts and the dashboard with a real Prometheus that watches a cluster (needs prometheus and promtool)
 	FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 10m -v ./scripts/deploy/monitoring

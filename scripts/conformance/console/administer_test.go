@@ -92,7 +92,8 @@ func (s *site) quota(p *tab) {
 	s.await("a Kafka client sees the quota", func(ctx context.Context) error {
 		list, err := admin.DescribeClientQuotas(ctx, false, nil)
 		want := kadm.ClientQuotaValues{{Key: "producer_byte_rate", Value: 2 << 20}}
-		return expect(len(list) == 1 && *list[0].Entity[0].Name == "importer" && slices.Equal(list[0].Values, want), list, err)
+		found := len(list) == 1 && *list[0].Entity[0].Name == "importer"
+		return expect(found && slices.Equal(list[0].Values, want), list, err)
 	})
 }
 

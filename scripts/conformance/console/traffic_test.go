@@ -270,7 +270,8 @@ func (s *site) kinesisTraffic() {
 	name := new("clicks")
 	s.ok(c.CreateStream(s.ctx, &kinesis.CreateStreamInput{StreamName: name, ShardCount: new(int32(1))}))
 	s.repeat("putting clicks", func(ctx context.Context, n int) error {
-		_, err := c.PutRecord(ctx, &kinesis.PutRecordInput{StreamName: name, PartitionKey: new(fmt.Sprint(n)), Data: order(n)})
+		_, err := c.PutRecord(ctx,
+			&kinesis.PutRecordInput{StreamName: name, PartitionKey: new(fmt.Sprint(n)), Data: order(n)})
 		return err
 	})
 	s.ok(c.UpdateShardCount(s.ctx, &kinesis.UpdateShardCountInput{StreamName: name, TargetShardCount: new(int32(2)),

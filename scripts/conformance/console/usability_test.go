@@ -142,7 +142,8 @@ var tour = []tourPage{
 	{"quotas", "/quotas", false}, {"operate", "/operate", false},
 }
 
-var pluralOfOne = regexp.MustCompile(`(^|[^\d,.:/@\w-])1 (topic|partition|message|record|connection|reader|dead letter)s`)
+var pluralOfOne = regexp.MustCompile(
+	`(^|[^\d,.:/@\w-])1 (topic|partition|message|record|connection|reader|dead letter)s`)
 
 // everyPage opens each page in a wide light window and a narrow dark one.
 func (s *site) everyPage(p *tab) {

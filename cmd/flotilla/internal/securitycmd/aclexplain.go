@@ -89,7 +89,11 @@ func explanationToJSON(e client.AccessExplanation) explanationJSON {
 
 func (e explanationJSON) write(w io.Writer) {
 	decisions := map[bool]string{true: "allowed", false: "denied"}
-	cli.Printf(w, "%s for %s from %s\n", decisions[e.Allowed], e.Principal, cli.Dash(e.Host))
+	who := e.Principal
+	if e.Host != "" {
+		who += " from " + e.Host
+	}
+	cli.Printf(w, "%s for %s\n", decisions[e.Allowed], who)
 	for _, c := range e.Checks {
 		cli.Printf(w, "\n%s %s %s: %s\n  %s\n", c.Operation, c.Resource, c.Name, decisions[c.Allowed], c.Text)
 		for _, entry := range c.ACLs {
