@@ -15,6 +15,8 @@ const (
 	parsedMax = 4096
 	// unreportedMax bounds the changed groups that a partition remembers. Beyond it, all count as changed.
 	unreportedMax = 1 << 15
+	// fewChanges is the number of metadata commands up to which a partition always looks at what they have changed.
+	fewChanges = 64
 )
 
 // settingsCache has the parsed settings of one partition's subscriptions, and knows which of them have changed.
@@ -29,6 +31,7 @@ type settingsCache struct {
 	parsed      map[string]*queue.Settings
 	deadLetters map[string]bool // topics on whose existence some settings depend
 	unreported  map[string]bool // groups that have changed since the last call of changes; nil: all
+	parses      uint64          // since the last reset, which is about what another reset would cost
 }
 
 // get implements queue.Config.Settings.
@@ -44,6 +47,7 @@ func (c *settingsCache) get(group string) queue.Settings {
 		c.parsed = map[string]*queue.Settings{}
 	}
 	c.parsed[group] = &settings
+	c.parses++
 	if settings.DeadLetter != "" {
 		if c.deadLetters == nil {
 			c.deadLetters = map[string]bool{}
@@ -69,7 +73,7 @@ func (c *settingsCache) advance() {
 	if c.state = c.latest(); c.state == old {
 		return
 	}
-	if c.unreported == nil || c.inheritedChanged(old) {
+	if c.unreported == nil || c.farBehind(old) || c.inheritedChanged(old) {
 		c.reset()
 		return
 	}
@@ -82,7 +86,13 @@ func (c *settingsCache) advance() {
 	}
 }
 
-func (c *settingsCache) reset() { c.parsed, c.deadLetters, c.unreported = nil, nil, nil }
+func (c *settingsCache) reset() { c.parsed, c.deadLetters, c.unreported, c.parses = nil, nil, nil, 0 }
+
+// farBehind reports whether it is cheaper to parse this partition's subscriptions again than to look at each change.
+// An idle partition would otherwise pay for the subscriptions of all other topics whenever it wakes up.
+func (c *settingsCache) farBehind(old *metadata.State) bool {
+	return c.state.Version > old.Version+fewChanges+c.parses
+}
 
 // inheritedChanged compares all that parseSettings reads besides the group itself.
 func (c *settingsCache) inheritedChanged(old *metadata.State) bool {

@@ -72,6 +72,32 @@ func TestSettingsCacheFollowsChanges(t *testing.T) {
 	}
 }
 
+// A partition with few subscriptions does not list the many that other topics have gained. One with many does.
+func TestSettingsCacheSkipsTheChangesOfOtherTopics(t *testing.T) {
+	const foreign = 4 * fewChanges
+	for own, wantAll := range map[int]bool{1: true, foreign: false} {
+		q, id := &Queues{route: &route.Router{}}, [16]byte{1}
+		s := (&metadata.State{ClusterID: "c", Level: feature.FanOut,
+			Topics: map[string]*metadata.Topic{"t": {Name: "t", ID: id}}}).Indexed()
+		c := &settingsCache{topic: "t", id: id, latest: func() *metadata.State { return s }, parse: q.parseSettings}
+		c.changes()
+		for i := range own {
+			c.get(fmt.Sprint("own", i))
+		}
+		for i := range foreign {
+			cmd := &metadata.AlterGroup{Group: fmt.Sprint("other", i), Set: map[string]string{"queue.expire.ms": "20000"}}
+			var err error
+			if s, _, err = metadata.Next(s, s.Version+1, cmd); err != nil {
+				t.Fatal(err)
+			}
+		}
+		changed, all := c.changes()
+		if all != wantAll || !all && len(changed) != foreign {
+			t.Errorf("with %d subscriptions: %d changed, all %t", own, len(changed), all)
+		}
+	}
+}
+
 func TestScheduleYieldsEarliest(t *testing.T) {
 	rng, model := rand.New(rand.NewPCG(1, 2)), map[string]time.Time{}
 	var s schedule
