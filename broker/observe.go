@@ -106,6 +106,9 @@ func (b *Broker) remember() {
 		if !began.Before(nextLags) {
 			var lags []metrics.Lag
 			_ = b.panics.Run(panics.Metrics, "lag", func() { lags = b.groups.Lags(b.ctx) })
+			for i := range lags {
+				lags[i].Measured = began
+			}
 			b.lags.Store(&lags)
 			// However many groups there are, this takes a hundredth of the time at most.
 			nextLags = began.Add(100 * time.Since(began))

@@ -81,6 +81,8 @@ type Lag struct {
 	// Committed is the sum of the group's offsets in the topic, and Partitions counts those offsets.
 	Committed  int64
 	Partitions int
+	// Measured is when the lag was sampled. A busy broker passes one sample several times. Zero: in this step.
+	Measured time.Time
 }
 
 // Disk is the space of the file system that holds a broker's data, in bytes.

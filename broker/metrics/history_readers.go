@@ -87,6 +87,17 @@ func (h *history) forgetReaders() {
 // putCommits records how fast a group's offsets advance. The first offset of a partition, a reset to an earlier offset
 // and the gap that a recovery leaves are no progress.
 func (h *history) putCommits(key seriesKey, before, now Lag, seconds float64) {
+	if !now.Measured.IsZero() && !before.Measured.IsZero() {
+		seconds = now.Measured.Sub(before.Measured).Seconds()
+	}
+	if seconds <= 0 { // there is no new sample, so the last rate holds
+		var last float32
+		if r := h.rings[key].ring; r != nil {
+			last = r[(h.steps-1)%len(r)]
+		}
+		h.put(key, float64(last))
+		return
+	}
 	advance := now.Committed - before.Committed
 	if now.Partitions != before.Partitions || advance < 0 || advance >= int64(record.RecoveryGap)/2 {
 		advance = 0
