@@ -11,6 +11,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore/remote"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore/s3"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/ownership"
 )
@@ -43,8 +44,8 @@ func (c ObjectStoreConfig) parse() (dir string, bucket *s3.Config, err error) {
 	switch {
 	case err != nil || u.User != nil || strings.ContainsAny(c.URL, "?#"):
 	case u.Scheme == "s3":
-		bucket = &s3.Config{Bucket: u.Host, Prefix: strings.Trim(u.Path, "/"), Endpoint: c.Endpoint, Region: c.Region,
-			CredentialsFile: c.CredentialsFile, CAFile: c.CAFile}
+		bucket = &s3.Config{Bucket: u.Host, Region: c.Region, Options: remote.Options{Prefix: strings.Trim(u.Path, "/"),
+			Endpoint: c.Endpoint, CredentialsFile: c.CredentialsFile, CAFile: c.CAFile}}
 		return "", bucket, bucket.Validate()
 	case c != ObjectStoreConfig{URL: c.URL}:
 		return "", nil, errors.New("an endpoint, region, credentials file or CA file requires an s3:// URL")

@@ -13,6 +13,8 @@ import (
 var (
 	ErrNotFound = errors.New("the object does not exist")
 	ErrConflict = errors.New("the object exists or has changed")
+	// ErrDenied means that the service has refused the credentials or the operation, with status 401 or 403.
+	ErrDenied = errors.New("access denied")
 )
 
 // Version identifies the content of an object, for Replace.

@@ -11,67 +11,41 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore/remote"
 )
-
-// attempts is how often a request is sent before its error is returned.
-const attempts = 4
 
 // Config says where the objects are.
 type Config struct {
+	remote.Options
 	Bucket string
-	// Prefix has no slash at either end, and may be empty.
-	Prefix string
-	// Endpoint is http://host[:port] or https://host[:port]. Default: Amazon S3.
-	Endpoint string
 	// Region defaults to us-east-1.
 	Region string
-	// CredentialsFile is the only source of credentials.
-	CredentialsFile string
-	// CAFile replaces the system's certificate authorities.
-	CAFile string
-	// Uploads is how many parts of 8 MiB may be in memory. Default 4.
-	Uploads int
-	// StallTimeout ends a request that makes no progress. Default 30 s.
-	StallTimeout time.Duration
 }
 
 // Validate reads no files. Its errors do not quote the endpoint, which may contain a password.
 func (c *Config) Validate() error {
-	_, err := c.endpoint()
-	switch {
-	case s3utils.CheckValidBucketNameStrict(c.Bucket) != nil:
+	if s3utils.CheckValidBucketNameStrict(c.Bucket) != nil {
 		return errors.New("the bucket name must have 3 to 63 lower-case letters, digits, dots or hyphens")
-	case c.Prefix != "" && objectstore.CheckName(c.Prefix) != nil:
-		return errors.New("the prefix must be printable ASCII without spaces, and no part may be empty or begin with a dot")
-	case c.CredentialsFile == "":
-		return errors.New("an S3 store requires a credentials file")
 	}
-	return err
+	_, err := c.endpoint()
+	return cmp.Or(c.Options.Validate(), err)
 }
 
-func (c *Config) endpoint() (*url.URL, error) {
-	text := strings.TrimSuffix(cmp.Or(c.Endpoint, "https://s3.amazonaws.com"), "/")
-	u, err := url.Parse(text)
-	if err != nil || u.Host == "" || text != "http://"+u.Host && text != "https://"+u.Host {
-		return nil, errors.New("the endpoint must be http://host[:port] or https://host[:port]")
-	}
-	return u, nil
-}
+func (c *Config) endpoint() (*url.URL, error) { return c.EndpointOr("https://s3.amazonaws.com") }
 
 // Store implements objectstore.Store.
 type Store struct {
 	core      *minio.Core
-	transport *transport
+	transport *remote.Transport
 	bucket    string
-	prefix    string      // empty, or ends with a slash
-	buffers   chan []byte // free part buffers; nil until first used
+	prefix    string // empty, or ends with a slash
+	buffers   remote.Buffers
 }
 
 // New reads the configured files and sends no request.
@@ -83,28 +57,24 @@ func New(cfg Config) (*Store, error) {
 	if _, err := keys.Retrieve(); err != nil {
 		return nil, err
 	}
-	t, err := newTransport(cfg.CAFile, cmp.Or(cfg.StallTimeout, 30*time.Second))
+	t, err := remote.NewTransport(cfg.Options)
 	if err != nil {
 		return nil, err
 	}
 	endpoint, _ := cfg.endpoint()
 	core, err := minio.NewCore(endpoint.Host, &minio.Options{
 		Creds: credentials.New(keys), Secure: endpoint.Scheme == "https", Region: cmp.Or(cfg.Region, "us-east-1"),
-		Transport: t, MaxRetries: attempts,
+		Transport: t, MaxRetries: remote.Attempts,
 	})
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{core: core, transport: t, bucket: cfg.Bucket, prefix: strings.TrimPrefix(cfg.Prefix+"/", "/"),
-		buffers: make(chan []byte, cmp.Or(cfg.Uploads, 4))}
-	for range cap(s.buffers) {
-		s.buffers <- nil
-	}
-	return s, nil
+	return &Store{core: core, transport: t, bucket: cfg.Bucket, prefix: cfg.KeyPrefix(),
+		buffers: remote.NewBuffers(cfg.Options)}, nil
 }
 
 // Close closes idle connections.
-func (s *Store) Close() { s.transport.next.CloseIdleConnections() }
+func (s *Store) Close() { s.transport.CloseIdleConnections() }
 
 // wrap names the object, and translates the server's error codes.
 func wrap(name string, err error) error {
@@ -118,6 +88,8 @@ func wrap(name string, err error) error {
 		err = objectstore.ErrConflict
 	case response.StatusCode == http.StatusRequestedRangeNotSatisfiable:
 		err = io.ErrUnexpectedEOF
+	case response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden:
+		err = fmt.Errorf("%w: %w", objectstore.ErrDenied, err)
 	}
 	return fmt.Errorf("%s: %w", name, err)
 }
@@ -201,7 +173,7 @@ func (s *Store) List(ctx context.Context, prefix string) iter.Seq2[objectstore.I
 		}
 		// minio-go ends a cancelled listing without an error.
 		if err = cmp.Or(err, ctx.Err()); err != nil {
-			yield(objectstore.Info{}, fmt.Errorf("listing %s: %w", prefix, err))
+			yield(objectstore.Info{}, wrap("listing "+prefix, err))
 		}
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore/remote"
 )
 
 func writeFile(t *testing.T, path, text string) {
@@ -29,8 +31,8 @@ func serve(t *testing.T, h http.HandlerFunc) (*Store, string) {
 	keys, ca := filepath.Join(t.TempDir(), "keys"), filepath.Join(t.TempDir(), "ca")
 	writeFile(t, keys, "AWS_ACCESS_KEY_ID=first\nAWS_SECRET_ACCESS_KEY=secret")
 	writeFile(t, ca, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
-	s, err := New(Config{Bucket: "bucket", Endpoint: server.URL, CredentialsFile: keys, CAFile: ca,
-		StallTimeout: time.Second})
+	s, err := New(Config{Bucket: "bucket", Options: remote.Options{Endpoint: server.URL, CredentialsFile: keys,
+		CAFile: ca, StallTimeout: time.Second, Dial: remote.DialLoopback}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +62,7 @@ func TestStalledBodyFails(t *testing.T) {
 		_ = http.NewResponseController(w).Flush()
 		<-r.Context().Done()
 	})
-	if _, _, err := s.Load(t.Context(), "x"); !errors.Is(err, errStalled) {
+	if _, _, err := s.Load(t.Context(), "x"); !errors.Is(err, remote.ErrStalled) {
 		t.Error(err)
 	}
 }

@@ -14,10 +14,11 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore/remote"
 )
 
 const (
-	partBytes      = 8 << 20
+	partBytes      = remote.PartBytes
 	objectBytesMax = 10_000 * partBytes
 	abortTimeout   = 2 * time.Second
 	// writeID is the metadata key of a random value that identifies the call that wrote an object.
@@ -34,7 +35,7 @@ func (s *Store) Create(ctx context.Context, name string, body io.Reader, size in
 		if size > partBytes {
 			return s.putParts(ctx, key, body, size, opts)
 		}
-		return s.withPart(ctx, body, size, func(data []byte) error { return s.put(ctx, key, data, opts) })
+		return s.buffers.WithPart(ctx, body, size, func(data []byte) error { return s.put(ctx, key, data, opts) })
 	})
 }
 
@@ -88,27 +89,6 @@ func contentMD5(data []byte) string {
 	return base64.StdEncoding.EncodeToString(sum[:])
 }
 
-// withPart reads the next size bytes into one of the store's buffers.
-func (s *Store) withPart(ctx context.Context, body io.Reader, size int64, send func([]byte) error) error {
-	var buffer []byte
-	select {
-	case buffer = <-s.buffers:
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	defer func() { s.buffers <- buffer }()
-	if int64(len(buffer)) < size {
-		buffer = make([]byte, min(2*size, partBytes))
-	}
-	if _, err := io.ReadFull(body, buffer[:size]); err != nil {
-		return err
-	}
-	if _, err := body.Read(nil); err != nil && err != io.EOF { // an error that came with the last bytes
-		return err
-	}
-	return send(buffer[:size])
-}
-
 func (s *Store) putParts(
 	ctx context.Context, key string, body io.Reader, size int64, opts minio.PutObjectOptions,
 ) (err error) {
@@ -125,7 +105,7 @@ func (s *Store) putParts(
 	}()
 	var parts []minio.CompletePart
 	for ; size > 0; size -= partBytes {
-		err := s.withPart(ctx, body, min(size, partBytes), func(data []byte) error {
+		err := s.buffers.WithPart(ctx, body, min(size, partBytes), func(data []byte) error {
 			part, err := s.core.PutObjectPart(ctx, s.bucket, key, upload, len(parts)+1, bytes.NewReader(data),
 				int64(len(data)), minio.PutObjectPartOptions{Md5Base64: contentMD5(data), DisableContentSha256: true})
 			parts = append(parts, minio.CompletePart{PartNumber: part.PartNumber, ETag: part.ETag})

@@ -1,6 +1,7 @@
-package s3
+package remote
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -9,40 +10,67 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"sync"
 	"time"
 )
 
-var errStalled = errors.New("the request to the object store stalled")
+// ErrStalled ends a request that has made no progress for Options.StallTimeout.
+var ErrStalled = errors.New("the request to the object store stalled")
 
-// transport cancels requests that make no progress. The time between a caller's reads of a response does not count.
-type transport struct {
+// Transport cancels requests that make no progress. The time between a caller's reads of a response does not count.
+type Transport struct {
 	next    *http.Transport
 	timeout time.Duration
 }
 
-func newTransport(caFile string, timeout time.Duration) (*transport, error) {
+// NewTransport applies CAFile, StallTimeout and Dial. For a token service, clear CAFile first.
+func NewTransport(o Options) (*Transport, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
-	if caFile != "" {
-		pem, err := os.ReadFile(caFile)
+	if o.CAFile != "" {
+		pem, err := os.ReadFile(o.CAFile)
 		if err != nil {
 			return nil, err
 		}
 		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("%s contains no PEM certificate", caFile)
+			return nil, fmt.Errorf("%s contains no PEM certificate", o.CAFile)
 		}
 	}
-	return &transport{timeout: timeout, next: &http.Transport{
+	timeout := cmp.Or(o.StallTimeout, 30*time.Second)
+	next := &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: timeout}).DialContext,
 		TLSClientConfig: config, TLSHandshakeTimeout: timeout,
 		MaxIdleConnsPerHost: 32, IdleConnTimeout: time.Minute, DisableCompression: true,
-	}}, nil
+	}
+	if o.Dial != nil {
+		next.Proxy, next.DialContext = nil, o.Dial
+	}
+	return &Transport{next: next, timeout: timeout}, nil
 }
 
-func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
+// Direct returns a transport that uses no proxy, for a metadata service. It has connections of its own.
+func (t *Transport) Direct() *Transport {
+	next := t.next.Clone()
+	next.Proxy = nil
+	return &Transport{next: next, timeout: t.timeout}
+}
+
+// CloseIdleConnections closes the connections that no request uses.
+func (t *Transport) CloseIdleConnections() { t.next.CloseIdleConnections() }
+
+// DialLoopback is an Options.Dial that refuses every address but a loopback IP address, and looks up no name.
+func DialLoopback(ctx context.Context, network, address string) (net.Conn, error) {
+	if parsed, err := netip.ParseAddrPort(address); err != nil || !parsed.Addr().IsLoopback() {
+		return nil, fmt.Errorf("%s is not a loopback address", address)
+	}
+	return new(net.Dialer).DialContext(ctx, network, address)
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancelCause(req.Context())
-	timer := time.AfterFunc(t.timeout, func() { cancel(errStalled) })
+	timer := time.AfterFunc(t.timeout, func() { cancel(ErrStalled) })
 	defer timer.Stop()
 	if req = req.WithContext(ctx); req.Body != nil {
 		body := &requestBody{ReadCloser: req.Body, progress: func() { timer.Reset(t.timeout) }}
