@@ -1,0 +1,149 @@
+// Package gcs is the object store on Google Cloud Storage.
+//
+// It calls the JSON API directly, since it needs few calls and Google's client library is large. An object's version is
+// its generation, and every write has a condition on the generation; see the type write.
+package gcs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore/remote"
+)
+
+const defaultEndpoint = "https://storage.googleapis.com"
+
+var (
+	bucketName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{1,220}[a-z0-9]$`)
+	keyName    = regexp.MustCompile(`^projects/[^/]+/locations/[^/]+/keyRings/[^/]+/cryptoKeys/[^/]+$`)
+	// storageClasses includes ARCHIVE, which Google serves without a restore.
+	storageClasses = []string{"STANDARD", "NEARLINE", "COLDLINE", "ARCHIVE"}
+)
+
+// Config says where the objects are. The credentials file is a service account key or an external account.
+type Config struct {
+	remote.Options
+	Bucket string
+}
+
+// Validate reads no files.
+func (c *Config) Validate() error {
+	if err := c.Options.Validate(); err != nil {
+		return err
+	}
+	switch {
+	case !bucketName.MatchString(c.Bucket):
+		return errors.New("the bucket name must have 3 to 222 lower-case letters, digits, dots, hyphens or underscores")
+	case c.KMSKey != "" && !keyName.MatchString(c.KMSKey):
+		return errors.New("the KMS key must be projects/PROJECT/locations/LOCATION/keyRings/RING/cryptoKeys/KEY")
+	case c.StorageClass != "" && !slices.Contains(storageClasses, c.StorageClass):
+		return errors.New("the storage class must be STANDARD, NEARLINE, COLDLINE or ARCHIVE")
+	}
+	_, err := c.EndpointOr(defaultEndpoint)
+	return err
+}
+
+// Store implements objectstore.Store, objectstore.Inspector and objectstore.Permissioner.
+type Store struct {
+	options        remote.Options
+	endpoint       string
+	bucketPath     string
+	prefix         string // empty, or ends with a slash
+	transport      *remote.Transport
+	tokenTransport *remote.Transport
+	tokens         *tokens
+	buffers        remote.Buffers
+	// after is time.After, except in tests.
+	after func(time.Duration) <-chan time.Time
+}
+
+// New reads the configured files and sends no request.
+func New(cfg Config) (*Store, error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	source := &source{path: cfg.CredentialsFile}
+	if cfg.WorkloadIdentity {
+		source = autoSource()
+	}
+	if _, err := source.read(); err != nil {
+		return nil, err
+	}
+	transport, err := remote.NewTransport(cfg.Options)
+	if err != nil {
+		return nil, err
+	}
+	tokenOptions := cfg.Options
+	tokenOptions.CAFile = "" // it is for the endpoint alone
+	tokenTransport, err := remote.NewTransport(tokenOptions)
+	if err != nil {
+		return nil, err
+	}
+	if source.path == "" {
+		tokenTransport = tokenTransport.Direct()
+	}
+	source.transport = tokenTransport
+	endpoint, _ := cfg.EndpointOr(defaultEndpoint)
+	return &Store{
+		options: cfg.Options, endpoint: endpoint.String(), bucketPath: "/storage/v1/b/" + cfg.Bucket,
+		prefix: cfg.KeyPrefix(), transport: transport, tokenTransport: tokenTransport,
+		tokens:  &tokens{source: source, now: time.Now, renewing: make(chan struct{}, 1)},
+		buffers: remote.NewBuffers(cfg.Options), after: time.After,
+	}, nil
+}
+
+// Close closes idle connections.
+func (s *Store) Close() {
+	s.transport.CloseIdleConnections()
+	s.tokenTransport.CloseIdleConnections()
+}
+
+func (s *Store) objectPath(name string) string {
+	return s.bucketPath + "/o/" + url.QueryEscape(s.prefix+name) // names have no spaces, which would become plus signs
+}
+
+// Versioning implements objectstore.Inspector.
+func (s *Store) Versioning(ctx context.Context) (objectstore.Versioning, error) {
+	var bucket struct {
+		Versioning       struct{ Enabled bool }
+		SoftDeletePolicy struct {
+			RetentionDurationSeconds int64 `json:",string"`
+		}
+	}
+	err := s.do(ctx, &request{method: http.MethodGet, path: s.bucketPath,
+		query: url.Values{"fields": {"versioning,softDeletePolicy"}}, receive: decodeInto(&bucket)})
+	if errors.Is(err, objectstore.ErrDenied) || statusOf(err) == http.StatusNotImplemented {
+		return objectstore.Versioning{}, nil
+	} else if err != nil {
+		return objectstore.Versioning{}, fmt.Errorf("reading the bucket's settings: %w", err)
+	}
+	return objectstore.Versioning{Known: true, Versions: bucket.Versioning.Enabled,
+		SoftDelete: bucket.SoftDeletePolicy.RetentionDurationSeconds > 0}, nil
+}
+
+// Permissions implements objectstore.Permissioner. A KMS key adds none, because the project's Cloud Storage service
+// agent uses the key, and not the caller.
+func (s *Store) Permissions(op objectstore.Operation) []string {
+	switch op {
+	case objectstore.OpCreate, objectstore.OpCreateLarge:
+		return []string{"storage.objects.create"}
+	case objectstore.OpReplace:
+		return []string{"storage.objects.create", "storage.objects.delete"}
+	case objectstore.OpGet, objectstore.OpStat:
+		return []string{"storage.objects.get"}
+	case objectstore.OpList:
+		return []string{"storage.objects.list"}
+	case objectstore.OpDelete:
+		return []string{"storage.objects.delete"}
+	case objectstore.OpVersioning:
+		return []string{"storage.buckets.get"}
+	}
+	return nil
+}
