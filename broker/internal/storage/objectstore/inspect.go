@@ -8,6 +8,8 @@ type Versioning struct {
 	Known bool
 	// Versions is set if the bucket keeps old versions until a lifecycle rule removes them.
 	Versions bool
+	// VersionsExpire is set if the bucket is known to have such a rule for everything under the store's prefix.
+	VersionsExpire bool
 	// SoftDelete is set if the bucket keeps deleted and overwritten objects for a retention period.
 	SoftDelete bool
 }
