@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"runtime"
 	"slices"
 	"time"
@@ -23,17 +24,19 @@ const (
 	recordBytes = 1024
 	segments    = 32
 	readRow     = "Cold read, MB/s (baseline: plain download)"
+	costRow     = "All CPU for a cold read, s/GB (baseline: plain download)"
 )
 
 // trial is one cluster, with one partition of three replicas.
 type trial struct {
-	store   *s3test.Server
-	prefix  string
-	bytes   int64
-	column  int
-	results *results
-	cluster *procs.Cluster
-	client  *client.Client
+	store    *s3test.Server
+	prefix   string
+	bytes    int64
+	column   int
+	profiles string // a directory, or empty
+	results  *results
+	cluster  *procs.Cluster
+	client   *client.Client
 }
 
 func (t *trial) add(row string, value float64) { t.results.add(row, t.column, value) }
@@ -53,9 +56,9 @@ func (t *trial) run(ctx context.Context, cfg procs.Config, first bool) (err erro
 	}{
 		{"creating the topic", true, t.create},
 		{"producing", true, t.produce},
-		{"downloading", t.column == tiered, t.download},
-		{"reading", true, t.read},
-		{"replacing a replica", first, t.replace},
+		{"downloading", t.column != baseline, t.download},
+		{"reading", true, t.profiledRead},
+		{"replacing a replica", first && t.column != older, t.replace},
 		{"taking backups", first && t.column == tiered, t.backUp},
 	} {
 		if !step.wanted {
@@ -70,7 +73,7 @@ func (t *trial) run(ctx context.Context, cfg procs.Config, first bool) (err erro
 
 func (t *trial) create(ctx context.Context) error {
 	settings := map[string]string{"segment.bytes": fmt.Sprint(t.bytes / segments)}
-	if t.column == tiered { // whole segments are evicted, which leaves about a tenth
+	if t.column != baseline { // whole segments are evicted, which leaves about a tenth
 		settings["remote.storage.enable"], settings["local.retention.bytes"] = "true", fmt.Sprint(t.bytes/12)
 	}
 	_, err := t.client.Admin().CreateTopic(ctx, client.TopicSpec{Name: topic, Partitions: 1, Settings: settings})
@@ -98,6 +101,12 @@ func (t *trial) usage() (total procs.Usage, storeCPU time.Duration) {
 	}
 	u, _ := procs.UsageOf(t.store.PID())
 	return total, u.CPU
+}
+
+// clientCPU returns the CPU time of this process, or zero on systems without /proc.
+func clientCPU() time.Duration {
+	u, _ := procs.UsageOf(os.Getpid())
+	return u.CPU
 }
 
 func (t *trial) sizes(ctx context.Context) (client.TierSizes, error) {
@@ -138,7 +147,7 @@ func (t *trial) produce(ctx context.Context) error {
 	t.add("Produce, MB/s", rate(t.bytes, took))
 	t.add("Produce, less the store's CPU time per core, MB/s",
 		rate(t.bytes, took-(storeAfter-storeBefore)/time.Duration(runtime.NumCPU())))
-	if t.column == tiered {
+	if t.column != baseline {
 		if err := t.awaitEviction(ctx); err != nil {
 			return err
 		}
@@ -165,8 +174,10 @@ func (t *trial) awaitEviction(ctx context.Context) error {
 
 // download reads the objects one after another. It does so twice, so that it meets the same warm store as read.
 func (t *trial) download(ctx context.Context) error {
-	var speed float64
+	var speed, cost float64
 	for range 2 {
+		_, storeBefore := t.usage()
+		clientBefore := clientCPU()
 		began, total := time.Now(), int64(0)
 		opts := minio.ListObjectsOptions{Prefix: t.prefix + "/", Recursive: true}
 		for o := range t.store.Client.ListObjectsIter(ctx, s3test.Bucket, opts) {
@@ -181,7 +192,10 @@ func (t *trial) download(ctx context.Context) error {
 			total += n
 		}
 		speed = rate(total, time.Since(began))
+		_, storeAfter := t.usage()
+		cost = 1000 / rate(total, storeAfter-storeBefore+clientCPU()-clientBefore)
 	}
+	t.results.add(costRow, baseline, cost)
 	t.results.add(readRow, baseline, speed)
 	return nil
 }
@@ -194,6 +208,7 @@ func (t *trial) read(ctx context.Context) error {
 	}
 	defer c.Close()
 	before, storeBefore := t.usage()
+	clientBefore := clientCPU()
 	began, total := time.Now(), int64(0)
 	if err := c.AssignTopic(ctx, topic, client.AtOffset(0)); err != nil {
 		return err
@@ -210,13 +225,16 @@ func (t *trial) read(ctx context.Context) error {
 		t.add(fmt.Sprintf("Memory after reading %d %%, MB", percent), float64(u.RSS)/1e6)
 	}
 	speed := rate(total, time.Since(began))
-	if t.column == tiered {
-		t.add(readRow, speed)
-	}
 	after, storeAfter := t.usage()
+	clientUsed := clientCPU() - clientBefore
+	if t.column != baseline {
+		t.add(readRow, speed)
+		t.add(costRow, 1000/rate(total, after.CPU-before.CPU+storeAfter-storeBefore+clientUsed))
+	}
 	t.add("Read, MB/s (baseline: from the broker's disk)", speed)
 	t.add("Broker CPU for reading, s/GB", 1000/rate(total, after.CPU-before.CPU))
 	t.add("Store CPU for reading, s/GB", 1000/rate(total, storeAfter-storeBefore))
+	t.add("Client CPU for reading, s/GB", 1000/rate(total, clientUsed))
 	return nil
 }
 
