@@ -2,10 +2,14 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
+	"maps"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -13,6 +17,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/partition/transport"
 )
 
 // A restored partition keeps its catalog of tiered objects, whose names are relative to its prefix. Reads borrow the
@@ -103,6 +108,7 @@ func (e *Engine) finishRestores() {
 			pauses.Reset()
 		}
 		if len(pending) == 0 {
+			e.restoring.drop(ctx)
 			select {
 			case <-changed:
 			case <-ctx.Done():
@@ -113,19 +119,25 @@ func (e *Engine) finishRestores() {
 
 // finishTopics makes the topics that serve independent of their backups. It returns false after an error.
 func (e *Engine) finishTopics(ctx context.Context, pending []*metadata.Topic) (ok bool) {
-	cmd, ok := &metadata.FinishRestore{}, true
+	byBackup := map[string][]*metadata.Topic{}
 	for _, t := range pending {
-		if !hasBeenLed(t) {
-			continue
+		if hasBeenLed(t) {
+			byBackup[t.Origin.Backup] = append(byBackup[t.Origin.Backup], t)
 		}
-		if err := e.copyTiered(ctx, t); err != nil {
-			e.log.Warn("could not copy the tiered objects of a restored topic; will retry", "topic", t.Name, "error", err)
-			e.problems.Store(t.ID, err)
-			ok = false
-			continue
+	}
+	cmd, ok := &metadata.FinishRestore{}, true
+	for _, id := range slices.Sorted(maps.Keys(byBackup)) {
+		failed := e.copyTiered(ctx, byBackup[id])
+		for _, t := range byBackup[id] {
+			if err := failed[t]; err != nil {
+				e.log.Warn("could not copy the tiered objects of a restored topic; will retry", "topic", t.Name, "error", err)
+				e.problems.Store(t.ID, err)
+				ok = false
+				continue
+			}
+			e.problems.Delete(t.ID)
+			cmd.TopicIDs = append(cmd.TopicIDs, t.ID)
 		}
-		e.problems.Delete(t.ID)
-		cmd.TopicIDs = append(cmd.TopicIDs, t.ID)
 	}
 	if len(cmd.TopicIDs) == 0 {
 		return ok
@@ -134,29 +146,61 @@ func (e *Engine) finishTopics(ctx context.Context, pending []*metadata.Topic) (o
 	return ok && err == nil
 }
 
-// copyTiered goes on past a corrupt object, so that all others are saved.
-func (e *Engine) copyTiered(ctx context.Context, t *metadata.Topic) error {
-	var objects []extent
-	for number := range t.Origin.Partitions {
-		_, l, err := e.sourceOf(ctx, t.Origin, number)
-		if err != nil {
-			return err
+// copyTiered copies the objects of topics from one backup, with one scan of its manifest. It goes on past a corrupt
+// object, so that all others are saved. It returns the first error of each topic that is incomplete.
+func (e *Engine) copyTiered(ctx context.Context, topics []*metadata.Topic) map[*metadata.Topic]error {
+	var mu sync.Mutex
+	failed := map[*metadata.Topic]error{}
+	note := func(t *metadata.Topic, err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		failed[t] = cmp.Or(failed[t], err)
+	}
+	var source *manifest
+	copies := map[transport.GroupID][]*metadata.Topic{} // by the group in the backup; a topic can be restored twice
+	for _, t := range topics {
+		for number := range t.Origin.Partitions {
+			m, _, err := e.sourceOf(ctx, t.Origin, number)
+			if err != nil {
+				note(t, err)
+				break
+			}
+			source = m
+			group := m.topics[t.Origin.TopicID].Partitions[number].Group
+			copies[group] = append(copies[group], t)
 		}
-		objects = append(objects, l.Tiered...)
+	}
+	if source == nil {
+		return failed
 	}
 	var g panics.Group
 	g.SetLimit(transfers)
-	for _, x := range objects {
-		g.Go(func() error {
-			s := e.route.Metadata.Latest()
-			if now := s.Topic(s.CurrentName(t.Name, t.ID)); now == nil || now.ID != t.ID || !e.route.Metadata.IsLeader() {
-				return errors.New("the topic was deleted, or the controller has moved")
-			}
-			to := objectstore.TopicPrefix(s.ClusterID, t.ID) + strings.TrimPrefix(x.Object, oldPrefix(t))
-			return x.copyTo(ctx, e.cfg.Store, to)
-		})
+	err := source.eachExtent(ctx, func(x listed) error {
+		if x.role != roleTiered && x.role != roleTieredRange {
+			return nil
+		}
+		for _, t := range copies[x.partition.Group] {
+			g.Go(func() error {
+				note(t, e.copyObject(ctx, t, x.extent))
+				return nil
+			})
+		}
+		return ctx.Err()
+	})
+	err = cmp.Or(g.Wait(), err)
+	for _, t := range topics {
+		note(t, err)
 	}
-	return g.Wait()
+	return failed
+}
+
+func (e *Engine) copyObject(ctx context.Context, t *metadata.Topic, x extent) error {
+	s := e.route.Metadata.Latest()
+	if now := s.Topic(s.CurrentName(t.Name, t.ID)); now == nil || now.ID != t.ID || !e.route.Metadata.IsLeader() {
+		return errors.New("the topic was deleted, or the controller has moved")
+	}
+	to := objectstore.TopicPrefix(s.ClusterID, t.ID) + strings.TrimPrefix(x.Object, oldPrefix(t))
+	return x.copyTo(ctx, e.cfg.Store, to)
 }
 
 // copyTo creates an object, unless it exists or the extent is corrupt.

@@ -13,14 +13,32 @@ type cached[T any] struct {
 	value *T
 }
 
-func (c *cached[T]) get(ctx context.Context, key string, load func() (T, error)) (value T, err error) {
+// lock waits for the turn, unless ctx ends first.
+func (c *cached[T]) lock(ctx context.Context) error {
 	c.once.Do(func() { c.turn = make(chan struct{}, 1) })
 	select {
 	case c.turn <- struct{}{}:
-		defer func() { <-c.turn }()
+		return nil
 	case <-ctx.Done():
-		return value, ctx.Err()
+		return ctx.Err()
 	}
+}
+
+func (c *cached[T]) unlock() { <-c.turn }
+
+// drop frees the value.
+func (c *cached[T]) drop(ctx context.Context) {
+	if err := c.lock(ctx); err == nil {
+		defer c.unlock()
+		c.value = nil
+	}
+}
+
+func (c *cached[T]) get(ctx context.Context, key string, load func() (T, error)) (value T, err error) {
+	if err := c.lock(ctx); err != nil {
+		return value, err
+	}
+	defer c.unlock()
 	if c.value != nil && c.key == key {
 		return *c.value, nil
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -89,14 +90,14 @@ func (e *Engine) collect(ctx context.Context, opts CreateOptions, progress *mete
 
 // reusable returns the logs of this cluster's latest backup, without tiered, missing and truncated objects.
 func (e *Engine) reusable(ctx context.Context) (logs, error) {
-	m, err := loadManifest(ctx, e.cfg.Store, e.clusterID(), Latest)
+	m, err := loadManifest(ctx, e.cfg.Store, e.clusterID(), Latest, keepRanges)
 	if Unusable(err) {
 		return logs{}, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	gone, err := missingUnder(ctx, e.cfg.Store, dataPrefix(e.clusterID()))
+	gone, err := missingUnder(ctx, e.cfg.Store, dataPrefix(e.clusterID()), m.Logs.all)
 	if err != nil {
 		return nil, err
 	}
@@ -106,14 +107,39 @@ func (e *Engine) reusable(ctx context.Context) (logs, error) {
 	return m.Logs, nil
 }
 
-// missingUnder tells which extents are not among the objects with a prefix.
-func missingUnder(ctx context.Context, store objectstore.Store, prefix string) (func(extent) bool, error) {
-	objects, err := listObjects(ctx, store, prefix)
-	sizes := make(map[string]int64, len(objects))
-	for _, o := range objects {
-		sizes[o.Name] = o.Size
+// missingUnder tells which extents are not among the objects with a prefix. If among is not nil, the answer holds only
+// for those extents, and the other objects of the listing take no memory.
+func missingUnder(
+	ctx context.Context, store objectstore.Store, prefix string, among iter.Seq[extent],
+) (func(extent) bool, error) {
+	sizes := map[string]*int64{} // an assignment to the map would replace the key with a second copy of the name
+	if among != nil {
+		for x := range among {
+			sizes[x.Object] = new(int64)
+		}
 	}
-	return func(x extent) bool { return sizes[x.Object] < x.Offset+x.Info.Size }, err
+	err := eachObject(ctx, store, prefix, func(o objectstore.Info) error {
+		if size := sizes[o.Name]; size != nil {
+			*size = o.Size
+		} else if among == nil {
+			sizes[o.Name] = new(o.Size)
+		}
+		return nil
+	})
+	return func(x extent) bool { return sizes[x.Object] == nil || *sizes[x.Object] < x.Offset+x.Info.Size }, err
+}
+
+// all yields the Cut, Ranges and Tiered of each log.
+func (ls logs) all(yield func(extent) bool) {
+	for _, l := range ls {
+		for _, list := range [][]extent{{l.Cut}, l.Ranges, l.Tiered} {
+			for _, x := range list {
+				if !yield(x) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // upload has the leaders store the cut. It adds what they complete to stored, also after an error.
@@ -156,16 +182,14 @@ func (m *manifest) count() {
 		}
 	}
 	for _, l := range m.Logs {
-		for _, x := range l.extents() {
-			m.info.Bytes += x.Info.Size
-		}
+		m.info.Bytes += l.size()
 	}
 }
 
 // checkStored finds a leader that has uploaded to another store, such as a directory that is not shared, and tiered
 // objects that are lost and not recorded as such. A restore would refuse either backup.
 func (e *Engine) checkStored(ctx context.Context, m *manifest) error {
-	missing, err := missingUnder(ctx, e.cfg.Store, objectstore.ClusterPrefix(e.clusterID()))
+	missing, err := missingUnder(ctx, e.cfg.Store, objectstore.ClusterPrefix(e.clusterID()), m.Logs.all)
 	if err != nil {
 		return err
 	}

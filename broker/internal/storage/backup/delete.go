@@ -8,10 +8,14 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 )
 
 // tombstoneAge is how long a tombstone stays. A broker checks its lock right before it writes a manifest.
 const tombstoneAge = 24 * time.Hour
+
+// deletionsAtOnce is how many unused objects a sweep collects before it deletes them.
+const deletionsAtOnce = 1000
 
 // Delete removes a backup of this cluster, and the objects that no other backup needs. Tiered storage removes its own.
 func (e *Engine) Delete(ctx context.Context, id string) error {
@@ -46,7 +50,8 @@ func (e *Engine) deleteObject(ctx context.Context, name string) error {
 }
 
 // Referenced tells which of this cluster's objects backups need; while one is running, all of them. The answer holds
-// for objects whose trim, or whose topic's deletion, was committed before the call.
+// for objects whose trim, or whose topic's deletion, was committed before the call. In rare cases it includes an
+// object that no backup needs; see nameFilter.
 func (e *Engine) Referenced(ctx context.Context) (named func(object string) bool, err error) {
 	if err := e.checkStore(); err != nil {
 		return nil, err
@@ -63,29 +68,29 @@ func (e *Engine) Referenced(ctx context.Context) (named func(object string) bool
 		return nil, err
 	}
 	names, err := e.namedBy(ctx, entries)
-	return func(object string) bool { return names[object] }, err
+	if err != nil {
+		return nil, err
+	}
+	return names.mayHave, nil
 }
 
 // namedBy returns the objects that manifests name. One that cannot be read may name any, and is an error.
-func (e *Engine) namedBy(ctx context.Context, entries []entry) (map[string]bool, error) {
+func (e *Engine) namedBy(ctx context.Context, entries []entry) (*nameFilter, error) {
 	var key strings.Builder
+	var size int64
 	for _, found := range entries {
 		key.WriteString(found.id)
+		size += found.Size
 	}
-	return e.referenced.get(ctx, key.String(), func() (map[string]bool, error) {
-		names := map[string]bool{}
+	return e.referenced.get(ctx, key.String(), func() (*nameFilter, error) {
+		names := newNameFilter(size)
 		for _, found := range entries {
-			m, err := found.load(ctx, e.cfg.Store)
-			if errors.Is(err, ErrNoBackup) {
-				continue
-			}
-			if err != nil {
+			_, err := found.load(ctx, e.cfg.Store, func(x listed) error {
+				names.add(x.Object)
+				return nil
+			})
+			if err != nil && !errors.Is(err, ErrNoBackup) {
 				return nil, fmt.Errorf("no objects are deleted while backup %s is unreadable: %w", found.id, err)
-			}
-			for _, l := range m.Logs {
-				for _, x := range l.extents() {
-					names[x.Object] = true
-				}
 			}
 		}
 		return names, nil
@@ -100,10 +105,6 @@ func (e *Engine) sweep(ctx context.Context, lockID string) {
 }
 
 func (e *Engine) deleteUnnamed(ctx context.Context, lockID string) error {
-	objects, err := listObjects(ctx, e.cfg.Store, dataPrefix(e.clusterID()))
-	if err != nil {
-		return err
-	}
 	entries, err := listEntries(ctx, e.cfg.Store, e.clusterID())
 	if err != nil {
 		return err
@@ -112,20 +113,38 @@ func (e *Engine) deleteUnnamed(ctx context.Context, lockID string) error {
 	if err != nil {
 		return err
 	}
-	// A backup that begins after this check reuses only named objects, so losing the lock later does no harm.
-	if err := e.checkLock(ctx, lockID); err != nil {
+	var unused []string
+	err = eachObject(ctx, e.cfg.Store, dataPrefix(e.clusterID()), func(o objectstore.Info) error {
+		if !named.mayHave(o.Name) {
+			unused = append(unused, o.Name)
+		}
+		if len(unused) < deletionsAtOnce {
+			return nil
+		}
+		full := unused
+		unused = nil
+		return e.deleteListed(ctx, lockID, full)
+	})
+	if err != nil {
 		return err
 	}
 	for _, found := range entries {
 		if found.Size == int64(len(tombstone)) && e.cfg.Now().Sub(found.Modified) > tombstoneAge {
-			objects = append(objects, found.Info)
+			unused = append(unused, found.Name)
 		}
 	}
-	for _, o := range objects {
-		if named[o.Name] {
-			continue
-		}
-		if err := e.deleteObject(ctx, o.Name); err != nil {
+	return e.deleteListed(ctx, lockID, unused)
+}
+
+// deleteListed removes objects that were listed before the call. A lost lock never returns, so the check proves that no
+// other backup began before the listing. A backup that begins after the check reuses only named objects, so losing the
+// lock later does no harm.
+func (e *Engine) deleteListed(ctx context.Context, lockID string, names []string) error {
+	if err := e.checkLock(ctx, lockID); err != nil {
+		return err
+	}
+	for _, name := range names {
+		if err := e.deleteObject(ctx, name); err != nil {
 			return err
 		}
 	}

@@ -49,7 +49,7 @@ type Engine struct {
 	problems   sync.Map // why a restored topic still depends on its backup, by topic ID
 	meters     sync.Map // the keys are the running meters; the value is the backupPartition of a download, or nil
 	restoring  cached[*manifest]
-	referenced cached[map[string]bool]
+	referenced cached[*nameFilter]
 
 	mu      sync.Mutex
 	session *session // of the latest attempt at a cut

@@ -45,7 +45,7 @@ func (u *uploader) listTiered(p *source, l *partitionLog) error {
 		return err
 	}
 	prefix := objectstore.PartitionPrefix(u.clusterID, p.topic.ID, p.handle.TP.Partition)
-	missing, err := missingUnder(u.ctx, u.store, prefix)
+	missing, err := missingUnder(u.ctx, u.store, prefix, nil)
 	if err != nil {
 		return err
 	}
@@ -115,12 +115,12 @@ func (e *Engine) mend(ctx context.Context, m *manifest) error {
 	if err != nil {
 		return err
 	}
-	missing, err := missingUnder(ctx, e.cfg.Store, objectstore.ClusterPrefix(e.clusterID()))
+	missing, err := missingUnder(ctx, e.cfg.Store, objectstore.ClusterPrefix(e.clusterID()), nil)
 	if err != nil {
 		return err
 	}
 	for _, found := range slices.Backward(entries) {
-		earlier, err := found.load(ctx, e.cfg.Store)
+		earlier, err := found.load(ctx, e.cfg.Store, keepRanges)
 		if Unusable(err) {
 			continue
 		}

@@ -32,7 +32,7 @@ func findLatest(ctx context.Context, store objectstore.Store, entries []entry) (
 		if known || len(newest) == clustersNamedMax {
 			continue
 		}
-		if _, err := e.read(ctx, store, headerBytesMax); err == nil {
+		if _, err := e.read(ctx, store, 0, headerBytesMax); err == nil {
 			newest = append(newest, e)
 		} else if !errors.Is(err, ErrNoBackup) {
 			return e, err
@@ -52,18 +52,18 @@ func findLatest(ctx context.Context, store objectstore.Store, entries []entry) (
 		strings.Join(choices, ", "))
 }
 
-// load returns the manifest that an ID names in this cluster.
+// load returns the outline of the manifest that an ID names in this cluster.
 func (e *Engine) load(ctx context.Context, id string) (*manifest, error) {
 	if id != Latest {
-		return loadManifest(ctx, e.cfg.Store, "", id)
+		return loadManifest(ctx, e.cfg.Store, "", id, ignoreExtents)
 	}
 	s := e.route.Metadata.Latest()
-	m, err := loadManifest(ctx, e.cfg.Store, s.ClusterID, Latest)
+	m, err := loadManifest(ctx, e.cfg.Store, s.ClusterID, Latest, ignoreExtents)
 	switch {
 	case !errors.Is(err, ErrNoBackup):
 		return m, err
 	case s.Restored != nil:
-		return loadManifest(ctx, e.cfg.Store, "", s.Restored.Backup)
+		return loadManifest(ctx, e.cfg.Store, "", s.Restored.Backup, ignoreExtents)
 	}
 	return nil, fmt.Errorf("%w: cluster %s has taken none; for another cluster's, give its ID or %s:CLUSTER-ID",
 		ErrNoBackup, s.ClusterID, Latest)

@@ -4,15 +4,12 @@ import (
 	"bytes"
 	"compress/gzip"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/partition/transport"
 	"github.com/flotilla-log/flotilla/proto/feature"
@@ -57,10 +54,16 @@ type header struct {
 	BodyCRC uint32 `json:"body_crc"`
 }
 
+// manifest is the whole manifest of a new backup, or the outline of a stored one (see scan.go). Scans depend on the
+// order of the JSON fields here and in partitionLog.
 type manifest struct {
-	info   Info
-	state  *metadata.State              // decoded Metadata
-	topics map[[16]byte]*metadata.Topic // of state, by ID; set by decodeManifest
+	info  Info
+	state *metadata.State // decoded Metadata
+
+	// Only an outline has these.
+	topics     map[[16]byte]*metadata.Topic // of state, by ID
+	partitions map[transport.GroupID]topicPartition
+	open       opener
 
 	Metadata []byte `json:"metadata"`
 	// Committing has the transactions that are committed and may lack markers: their numbers by producer ID.
@@ -103,34 +106,66 @@ func (l *partitionLog) local() []extent {
 	return append([]extent{l.Cut, l.Begin}, l.Ranges...)
 }
 
-// extents returns everything once, beginning with local.
-func (l *partitionLog) extents() []extent {
-	all, isLocal := l.local(), map[string]bool{}
-	for _, x := range all {
+// size counts each extent once, although a tiered object may also be among Ranges.
+func (l *partitionLog) size() (total int64) {
+	isLocal := map[string]bool{}
+	for _, x := range l.local() {
 		isLocal[x.Object] = true
+		total += x.Info.Size
 	}
-	return append(all, slices.DeleteFunc(slices.Clone(l.Tiered), func(x extent) bool { return isLocal[x.Object] })...)
+	for _, x := range l.Tiered {
+		if !isLocal[x.Object] {
+			total += x.Info.Size
+		}
+	}
+	return total
 }
 
+// encode compresses the body while it writes it, so that only one log at a time is in memory as JSON.
 func (m *manifest) encode() ([]byte, error) {
-	text, err := json.Marshal(m)
-	if err != nil {
-		return nil, err
-	}
-	if len(text) > manifestBytesMax {
-		return nil, fmt.Errorf("the manifest has %d bytes, and the limit is %d", len(text), manifestBytesMax)
-	}
-	return frameManifest(header{Format: manifestFormat, Level: m.state.Level, Info: m.info}, text)
+	return frameManifest(header{Format: manifestFormat, Level: m.state.Level, Info: m.info}, m.writeBody)
 }
 
-func frameManifest(h header, text []byte) ([]byte, error) {
+func (m *manifest) writeBody(w io.Writer) error {
+	const end = "}}" // of the logs, which are the last field, and of the body
+	head, err := json.Marshal(&manifest{Metadata: m.Metadata, Committing: m.Committing, Logs: logs{}})
+	if err != nil {
+		return err
+	}
+	size, err := w.Write(bytes.TrimSuffix(head, []byte(end)))
+	if err != nil {
+		return err
+	}
+	separator := ""
+	for _, group := range slices.Sorted(maps.Keys(m.Logs)) {
+		text, err := json.Marshal(m.Logs[group])
+		if err != nil {
+			return err
+		}
+		n, err := fmt.Fprintf(w, `%s"%d":%s`, separator, group, text)
+		if err != nil {
+			return err
+		}
+		size, separator = size+n, ","
+	}
+	size += len(end)
+	if size > manifestBytesMax {
+		return fmt.Errorf("the manifest has %d bytes, and the limit is %d", size, manifestBytesMax)
+	}
+	_, err = io.WriteString(w, end)
+	return err
+}
+
+func frameManifest(h header, writeBody func(io.Writer) error) ([]byte, error) {
 	var body bytes.Buffer
 	w := gzip.NewWriter(&body)
-	_, _ = w.Write(text) // a Buffer does not fail
-	_ = w.Close()
+	if err := writeBody(w); err != nil {
+		return nil, err
+	}
+	_ = w.Close() // a Buffer does not fail
 	h.BodyCRC = crc.Sum(body.Bytes())
 	line, err := json.Marshal(h)
-	return fmt.Appendf(nil, "%08x %s\n%s", crc.Sum(line), line, body.Bytes()), err
+	return append(fmt.Appendf(nil, "%08x %s\n", crc.Sum(line), line), body.Bytes()...), err
 }
 
 func decodeHeader(data []byte) (h header, body []byte, err error) {
@@ -145,88 +180,10 @@ func decodeHeader(data []byte) (h header, body []byte, err error) {
 	return h, body, nil
 }
 
-func decodeManifest(data []byte) (*manifest, error) {
-	h, body, err := decodeHeader(data)
-	if err != nil {
-		return nil, err
-	}
-	if crc.Sum(body) != h.BodyCRC {
-		return nil, fmt.Errorf("%w: the CRC does not match", errCorrupt)
-	}
-	m := &manifest{info: h.Info}
-	r, err := gzip.NewReader(bytes.NewReader(body))
-	if err == nil {
-		err = json.NewDecoder(io.LimitReader(r, manifestBytesMax)).Decode(m)
-	}
-	if err == nil {
-		m.state, err = metadata.Import(m.Metadata, 0)
-	}
-	if err == nil {
-		err = m.check()
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errCorrupt, err)
-	}
-	m.topics = map[[16]byte]*metadata.Topic{}
-	for _, t := range m.state.AllTopics() {
-		m.topics[t.ID] = t
-	}
-	if m.info.GapCount > 0 {
-		m.info = m.describe(m.state.SortedTopics())
-	}
-	return m, nil
-}
-
-// logOf returns a partition of a decoded manifest, or nil.
+// logOf returns a partition of an outline, or nil.
 func (m *manifest) logOf(topicID [16]byte, number int32) *partitionLog {
 	if t := m.topics[topicID]; t != nil && int(number) < len(t.Partitions) {
 		return m.Logs[t.Partitions[number].Group]
-	}
-	return nil
-}
-
-// check makes sure that each partition has a log without holes, in objects of the backup's own cluster.
-func (m *manifest) check() error {
-	if n := m.state.PartitionCount(); n != len(m.Logs) || n != len(m.state.Groups()) {
-		return fmt.Errorf("%d partitions have %d logs", n, len(m.Logs))
-	}
-	for _, t := range m.state.AllTopics() {
-		if len(t.Partitions) == 0 || t.ReplicationFactor < 1 {
-			return fmt.Errorf("topic %q has no partitions or replicas", t.Name)
-		}
-		if err := metadata.ValidateTopicName(api.OriginalTopic(t.Name)); err != nil || strings.Contains(t.Name, "/") {
-			return fmt.Errorf("invalid topic name %.300q", t.Name)
-		}
-		for _, p := range t.Partitions {
-			if err := m.checkLog(t, p); err != nil {
-				return fmt.Errorf("%s: %w", p, err)
-			}
-		}
-	}
-	return nil
-}
-
-func (m *manifest) checkLog(t *metadata.Topic, p *metadata.Partition) error {
-	l := m.Logs[p.Group]
-	if l == nil || p.Group == metadata.Group || p.Group >= m.state.NextGroup {
-		return errors.New("it has no log")
-	}
-	tiered := objectstore.PartitionPrefix(m.info.ClusterID, t.ID, p.Partition)
-	for _, x := range slices.Concat(l.local(), l.Tiered) {
-		own := strings.HasPrefix(x.Object, tiered) || strings.HasPrefix(x.Object, dataPrefix(m.info.ClusterID))
-		if !own || objectstore.CheckName(x.Object) != nil || x.Offset < 0 || x.Info.Size <= 0 {
-			return fmt.Errorf("invalid reference to object %.100q", x.Object)
-		}
-	}
-	last := l.Begin.Info.LastIndex
-	for _, x := range l.Ranges {
-		if !x.isRange() || x.Info.FirstIndex != last+1 || x.Info.LastIndex <= last {
-			return fmt.Errorf("entry %d is missing", last+1)
-		}
-		last = x.Info.LastIndex
-	}
-	if t.Kind == metadata.KindData && last != l.Cut.Info.LastIndex {
-		return fmt.Errorf("its log ends at entry %d instead of %d", last, l.Cut.Info.LastIndex)
 	}
 	return nil
 }

@@ -1,8 +1,11 @@
 package backup
 
 import (
+	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"os"
 	"slices"
 	"testing"
@@ -10,6 +13,18 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
+
+// decodeManifest returns the outline of a manifest, with its ranges.
+func decodeManifest(data []byte) (*manifest, error) {
+	return scanManifest(context.Background(), func(context.Context) io.Reader { return bytes.NewReader(data) }, keepRanges)
+}
+
+func writing(text []byte) func(io.Writer) error {
+	return func(w io.Writer) error {
+		_, err := w.Write(text)
+		return err
+	}
+}
 
 // testdata/level9 is a store with two backups of a broker: see TestRestoreStoredBackup in package e2e.
 func storedManifest(t testing.TB) (*manifest, []byte) {
@@ -75,7 +90,7 @@ func TestLogLookup(t *testing.T) {
 
 func TestManifestOfLaterRelease(t *testing.T) {
 	for _, h := range []header{{Format: manifestFormat + 1}, {Format: manifestFormat, Level: 200}} {
-		data, _ := frameManifest(h, nil)
+		data, _ := frameManifest(h, writing(nil))
 		if _, err := decodeManifest(data); !errors.Is(err, raftlog.ErrNewerFormat) {
 			t.Errorf("%+v: %v", h, err)
 		}
@@ -89,7 +104,7 @@ func FuzzManifest(f *testing.F) {
 	f.Add(data)
 	f.Add(body)
 	f.Fuzz(func(t *testing.T, input []byte) {
-		framed, _ := frameManifest(header{Format: manifestFormat, Info: stored.info}, input)
+		framed, _ := frameManifest(header{Format: manifestFormat, Info: stored.info}, writing(input))
 		for _, data := range [][]byte{input, framed} {
 			m, err := decodeManifest(data)
 			if err == nil {

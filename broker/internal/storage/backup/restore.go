@@ -36,14 +36,14 @@ func (m *manifest) origin() metadata.Origin {
 
 // CheckManifest reads only the manifest of a backup.
 func (e *Engine) CheckManifest(ctx context.Context, id string) error {
-	_, err := loadManifest(ctx, e.cfg.Store, "", id)
+	_, err := loadManifest(ctx, e.cfg.Store, "", id, ignoreExtents)
 	return coded(err)
 }
 
 // RestoreCluster gives the metadata of a backup to a cluster that awaits it, and places the partitions on the brokers
 // that are registered.
 func (e *Engine) RestoreCluster(ctx context.Context, id string) error {
-	m, err := loadManifest(ctx, e.cfg.Store, "", id)
+	m, err := loadManifest(ctx, e.cfg.Store, "", id, ignoreExtents)
 	if err != nil {
 		return coded(err)
 	}
@@ -238,13 +238,13 @@ func (e *Engine) ResumeRetention(ctx context.Context, topic string) error {
 	return e.route.Change(ctx, &metadata.ResumeRetention{Topic: topic})
 }
 
-// sourceOf finds a partition of a restored topic in its backup.
+// sourceOf finds a partition of a restored topic in its backup. The log has Ranges, and no Tiered.
 func (e *Engine) sourceOf(ctx context.Context, o *metadata.Origin, number int32) (*manifest, *partitionLog, error) {
 	if err := e.checkStore(); err != nil {
 		return nil, nil, err
 	}
 	m, err := e.restoring.get(ctx, o.Backup, func() (*manifest, error) {
-		return loadManifest(ctx, e.cfg.Store, o.ClusterID, o.Backup)
+		return loadManifest(ctx, e.cfg.Store, o.ClusterID, o.Backup, keepRanges)
 	})
 	if err != nil {
 		return nil, nil, err

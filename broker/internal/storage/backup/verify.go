@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"hash/crc32"
@@ -12,6 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/storage"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/partition/transport"
 	"github.com/flotilla-log/flotilla/proto/record/crc"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
@@ -29,7 +31,7 @@ func Verify(ctx context.Context, store objectstore.Store, id string) (Info, erro
 func VerifyWithProgress(
 	ctx context.Context, store objectstore.Store, id string, notify func(storage.Progress),
 ) (Info, error) {
-	m, err := loadManifest(ctx, store, "", id)
+	m, err := loadManifest(ctx, store, "", id, ignoreExtents)
 	if err != nil {
 		return Info{}, coded(err)
 	}
@@ -45,44 +47,54 @@ func (m *manifest) verify(
 	ctx context.Context, store objectstore.Store, topics []*metadata.Topic, tieredBytes int64, progress *meter,
 ) error {
 	var total int64
-	m.eachExtent(topics, tieredBytes, func(_ *metadata.Partition, x extent, read bool) {
+	err := m.eachNeeded(ctx, topics, tieredBytes, func(x listed, read bool) error {
 		if read {
 			total += x.Info.Size
 		}
+		return nil
 	})
+	if err != nil {
+		return err
+	}
 	progress.begin(phaseVerifying, total)
 	g, ctx := panics.WithContext(ctx)
 	g.SetLimit(transfers)
-	m.eachExtent(topics, tieredBytes, func(p *metadata.Partition, x extent, read bool) {
+	err = m.eachNeeded(ctx, topics, tieredBytes, func(x listed, read bool) error {
 		g.Go(func() error {
 			err := x.checkSize(ctx, store)
 			if err == nil && read {
 				err = x.stream(ctx, store, progress.counting(x.verify))
 			}
 			if err != nil {
-				return fmt.Errorf("backup %s: %s: %w", m.info.ID, p, err)
+				return fmt.Errorf("backup %s: %s: %w", m.info.ID, x.partition, err)
 			}
 			return nil
 		})
+		return ctx.Err()
 	})
-	return g.Wait()
+	return cmp.Or(g.Wait(), err)
 }
 
-// eachExtent visits the extents of some topics. read is false beyond tieredBytes of the objects that stay remote.
-func (m *manifest) eachExtent(
-	topics []*metadata.Topic, tieredBytes int64, visit func(p *metadata.Partition, x extent, read bool),
-) {
+// eachNeeded visits each extent of some topics once. read is false beyond tieredBytes of the objects that stay remote.
+func (m *manifest) eachNeeded(
+	ctx context.Context, topics []*metadata.Topic, tieredBytes int64, visit func(x listed, read bool) error,
+) error {
+	wanted := map[transport.GroupID]bool{}
 	for _, t := range topics {
 		for _, p := range t.Partitions {
-			local := len(m.Logs[p.Group].local())
-			for i, x := range m.Logs[p.Group].extents() {
-				if i >= local {
-					tieredBytes -= x.Info.Size
-				}
-				visit(p, x, i < local || tieredBytes >= 0)
-			}
+			wanted[p.Group] = true
 		}
 	}
+	return nameObject(manifestName(m.info.ID, m.info.ClusterID), m.eachExtent(ctx, func(x listed) error {
+		if !wanted[x.partition.Group] || x.role == roleTieredRange {
+			return nil
+		}
+		if x.role != roleTiered {
+			return visit(x, true)
+		}
+		tieredBytes -= x.Info.Size
+		return visit(x, tieredBytes >= 0)
+	}))
 }
 
 // checkSize tells a truncated object from an interrupted download.
