@@ -32,6 +32,13 @@ type RemoteStore interface {
 	CheckEvict() error
 }
 
+// RemoteReadAhead may be implemented by the content that RemoteStore.ReadObject passes to read.
+type RemoteReadAhead interface {
+	// ReadAhead is called after batches were read from the content, and must not block. following yields the later
+	// objects in order. It may wait for pages of the catalog, ends if one fails, and can be called on any goroutine.
+	ReadAhead(following func(context.Context) iter.Seq[RemoteObject])
+}
+
 // RemoteObject is an object that the catalog lists.
 type RemoteObject struct {
 	Name string

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"time"
 
 	"github.com/flotilla-log/flotilla/partition/internal/archive"
@@ -34,6 +35,9 @@ func (r *Replica) readRemote(ctx context.Context, req ReadRequest, res ReadResul
 	res.Read = record.Read{Next: req.Offset}
 	err = r.readObjectAt(ctx, req.Offset, func(o *raftlog.Object, content io.ReaderAt) (err error) {
 		res.Read, err = o.ReadBatches(content, req.Offset, res.End(req.Isolation), max(req.MaxBytes, 1))
+		if ahead, ok := content.(RemoteReadAhead); ok && err == nil {
+			ahead.ReadAhead(func(ctx context.Context) iter.Seq[RemoteObject] { return r.objectsAfter(ctx, req.Offset) })
+		}
 		return err
 	})
 	if err == nil && req.Isolation == record.ReadCommitted {
@@ -65,6 +69,25 @@ func (r *Replica) readObjectAt(ctx context.Context, at record.Offset,
 		return r.readObject(ctx, e, f)
 	}
 	return errBehind
+}
+
+// objectsAfter yields the objects with records that follow the one with an offset. An error of the store ends it.
+func (r *Replica) objectsAfter(ctx context.Context, at record.Offset) iter.Seq[RemoteObject] {
+	return func(yield func(RemoteObject) bool) {
+		c, _ := r.catalog()
+		reaches := func(e archive.Entry) bool { return e.NextOffset > max(at, e.BaseOffset) }
+		for e, err := range r.withPages(ctx, c).Objects(nil, reaches) {
+			if err != nil {
+				return
+			}
+			if e.BaseOffset <= at {
+				continue
+			}
+			if more := yield(remoteObject(e)); !more {
+				return
+			}
+		}
+	}
 }
 
 // abortedInTiers lists the aborted transactions with records in [from, to), which is archived. Their markers may be in

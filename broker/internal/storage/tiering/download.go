@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/raftlog"
 )
 
 const (
@@ -107,6 +108,33 @@ func (r directReader) ReadAt(p []byte, pos int64) (int, error) {
 	return len(p), nil
 }
 
+// tailReader reads the end of an object with one request, so that its footer and its index take one round trip.
+type tailReader struct {
+	directReader
+	from, end int64
+	tail      []byte // loaded by the first read, which follows the validation of the object's sizes
+}
+
+func newTailReader(r directReader, info raftlog.ObjectInfo) *tailReader {
+	// An index takes at most 1/512 of its segment. The constant leaves room for the list of aborted transactions.
+	length := info.SegmentBytes/512 + 16<<10
+	return &tailReader{directReader: r, from: max(info.SegmentBytes, info.Size-length), end: info.Size}
+}
+
+func (r *tailReader) ReadAt(p []byte, pos int64) (int, error) {
+	if pos < r.from || pos+int64(len(p)) > r.end {
+		return r.directReader.ReadAt(p, pos)
+	}
+	if r.tail == nil {
+		tail := make([]byte, r.end-r.from)
+		if _, err := r.directReader.ReadAt(tail, r.from); err != nil {
+			return 0, err
+		}
+		r.tail = tail
+	}
+	return copy(p, r.tail[pos-r.from:]), nil
+}
+
 // load fills items in the background, so that a reader that gives up finds them in the cache next time. The first
 // error goes to the remaining items too.
 func (s *Service) load(items []*item, fill func(*item) error, done func()) {
@@ -148,16 +176,18 @@ type chunkReader struct {
 	s    *Service
 	name string
 	size int64
+	// runsLeft is the part of the latest read-ahead that lies beyond the segment.
+	runsLeft int
 }
 
-func (r chunkReader) ReadAt(p []byte, pos int64) (n int, err error) {
+func (r *chunkReader) ReadAt(p []byte, pos int64) (n int, err error) {
 	for n < len(p) {
 		if pos >= r.size {
 			return n, io.EOF
 		}
 		chunk, within := pos/chunkBytes, pos%chunkBytes
 		if within == 0 && chunk > 0 { // a lookup rarely crosses into the next chunk; a consumer always does
-			r.readAhead(chunk)
+			r.runsLeft = r.s.loadRuns(r.name, r.size, chunk, 1+runsAhead)
 		}
 		it, err := r.s.cache.get(r.ctx, key{r.name, chunk}, chunkSize(chunk, r.size), func(it *item) { r.s.loadChunks(it) })
 		if err != nil {
@@ -168,14 +198,4 @@ func (r chunkReader) ReadAt(p []byte, pos int64) (n int, err error) {
 		n, pos = n+copied, pos+int64(copied)
 	}
 	return n, nil
-}
-
-// readAhead starts to download the rest of a chunk's run, and the following runs.
-func (r chunkReader) readAhead(from int64) {
-	length := min(max(r.s.cache.limit/chunkBytes/8, 1), runChunksMax)
-	for range 1 + runsAhead {
-		to := (from/length + 1) * length
-		r.s.loadChunks(r.s.cache.reserve(r.name, from, to, r.size)...)
-		from = to
-	}
 }

@@ -75,19 +75,23 @@ func (r remote) ReadObject(
 	ctx context.Context, o partition.RemoteObject, read func(*raftlog.Object, io.ReaderAt) error,
 ) error {
 	name := r.s.prefix(r.id) + o.Name
-	// The checkpoint is not loaded, so a large one must not displace the whole cache.
-	size := min(o.Info.Size-o.Info.SegmentBytes, o.Info.SegmentBytes/4)
-	it, err := r.whole(ctx, name, size, func(it *item) (err error) {
-		it.index, err = raftlog.OpenObject(directReader{r.s, name}, o.Info)
-		return err
-	})
+	it, err := r.index(ctx, name, o.Info)
 	if err == nil {
-		err = read(it.index, chunkReader{ctx, r.s, name, o.Info.SegmentBytes})
+		err = read(it.index, &objectReader{chunkReader{ctx: ctx, s: r.s, name: name, size: o.Info.SegmentBytes}, r})
 	}
 	if err != nil {
 		return r.failed(ctx, name, err)
 	}
 	return nil
+}
+
+func (r remote) index(ctx context.Context, name string, info raftlog.ObjectInfo) (*item, error) {
+	// The checkpoint is not kept, so a large one must not displace the whole cache.
+	size := min(info.Size-info.SegmentBytes, info.SegmentBytes/4)
+	return r.whole(ctx, name, size, func(it *item) (err error) {
+		it.index, err = raftlog.OpenObject(newTailReader(directReader{r.s, name}, info), info)
+		return err
+	})
 }
 
 // ReadKeyFile implements partition.RemoteKeyStore. A replica reads each file once, so it bypasses the cache.

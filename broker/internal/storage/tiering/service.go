@@ -53,12 +53,13 @@ func (p Partition) String() string { return fmt.Sprintf("%s/%d", p.Topic, p.Part
 
 func (p Partition) id() partitionID { return partitionID{p.TopicID, p.Partition} }
 
-// Service has a worker for each tiered partition that the broker leads, and a goroutine for each download. Close ends
-// them and waits.
+// Service has a worker for each tiered partition that the broker leads, and a goroutine for each download and each
+// look-ahead. Close ends them and waits.
 type Service struct {
 	cfg             Config
 	cache           cache
 	uploads, sweeps *semaphore.Weighted
+	lookAheads      *semaphore.Weighted
 	ctx             context.Context
 	stop            context.CancelFunc
 	running         sync.WaitGroup
@@ -74,7 +75,8 @@ func New(cfg Config) *Service {
 	s := &Service{
 		cfg: cfg, cache: cache{limit: cmp.Or(cfg.CacheBytes, defaultCacheBytes), items: map[key]*item{}},
 		uploads: semaphore.NewWeighted(uploadsMax), sweeps: semaphore.NewWeighted(sweepsMax),
-		workers: map[*partition.Replica]*worker{}, unreadable: map[partitionID]problem{},
+		lookAheads: semaphore.NewWeighted(lookAheadsMax),
+		workers:    map[*partition.Replica]*worker{}, unreadable: map[partitionID]problem{},
 	}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	return s

@@ -16,6 +16,7 @@ import (
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/partition/partitiontest"
 	"github.com/flotilla-log/flotilla/proto/record/recordtest"
+	"github.com/flotilla-log/flotilla/raftlog"
 )
 
 func newService(t *testing.T, cfg Config) *Service {
@@ -44,10 +45,10 @@ func TestCacheStaysWithinItsLimit(t *testing.T) {
 	store, content := storeWith(t, 12*chunkBytes+77)
 	store.SetFaults(objectstore.Faults{Unavailable: 0.05, Truncate: 0.05})
 	s := newService(t, Config{Store: store, CacheBytes: 4 * chunkBytes})
-	r := chunkReader{t.Context(), s, "o", int64(len(content))}
 	var readers sync.WaitGroup
 	for seed := range uint64(12) {
 		readers.Go(func() {
+			r := chunkReader{ctx: t.Context(), s: s, name: "o", size: int64(len(content))}
 			rng, p := rand.New(rand.NewPCG(seed, 0)), make([]byte, 500<<10)
 			for read := 0; read < 10; {
 				pos := rng.IntN(len(content) - len(p))
@@ -73,7 +74,7 @@ func TestCacheStaysWithinItsLimit(t *testing.T) {
 
 func TestSequentialReadMakesLargeRequests(t *testing.T) {
 	store, content := storeWith(t, 24*chunkBytes)
-	r := chunkReader{t.Context(), newService(t, Config{Store: store}), "o", int64(len(content))}
+	r := chunkReader{ctx: t.Context(), s: newService(t, Config{Store: store}), name: "o", size: int64(len(content))}
 	p := make([]byte, 300<<10)
 	for pos := 0; pos < len(content); pos += len(p) {
 		if n, _ := r.ReadAt(p, int64(pos)); !bytes.Equal(p[:n], content[pos:min(pos+len(p), len(content))]) {
@@ -82,6 +83,55 @@ func TestSequentialReadMakesLargeRequests(t *testing.T) {
 	}
 	if n := store.Requests(); n != 4 {
 		t.Errorf("%d requests, want one chunk and three runs", n)
+	}
+}
+
+func TestFooterAndIndexTakeOneRequest(t *testing.T) {
+	store, content := storeWith(t, 2*chunkBytes)
+	info := raftlog.ObjectInfo{SegmentBytes: chunkBytes, Size: int64(len(content))}
+	r := newTailReader(directReader{newService(t, Config{Store: store}), "o"}, info)
+	for _, read := range []struct{ fromEnd, length, requests int64 }{{32, 32, 1}, {2000, 1968, 1}, {99_000, 98_968, 2}} {
+		p, pos := make([]byte, read.length), info.Size-read.fromEnd
+		_, err := r.ReadAt(p, pos)
+		if err != nil || !bytes.Equal(p, content[pos:pos+read.length]) || store.Requests() != read.requests {
+			t.Errorf("%+v: wrong bytes, or %d requests: %v", read, store.Requests(), err)
+		}
+	}
+}
+
+// count returns how many objects have an item with a chunk number.
+func (c *cache) count(chunk int64) (n int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for k := range c.items {
+		if k.chunk == chunk {
+			n++
+		}
+	}
+	return n
+}
+
+func TestReadAheadContinuesInTheNextObjects(t *testing.T) {
+	p := newSizedPartition(t, nil, 2*chunkBytes, 90, 100_000) // four objects of about 20 batches
+	p.Start()
+	p.Eventually("the segments are evicted", func() bool { return p.replica.LocalStart() >= 75 })
+	read := func(maxBytes int) {
+		res, err := p.replica.Read(t.Context(), partition.ReadRequest{MaxBytes: maxBytes})
+		if err != nil || len(res.Batches) == 0 {
+			t.Fatalf("%d batches: %v", len(res.Batches), err)
+		}
+	}
+	read(1)
+	if n := p.cache.count(0); n != 1 {
+		t.Errorf("a lookup loaded %d objects", n)
+	}
+	read(chunkBytes * 3 / 2)
+	p.Eventually("the next objects are loaded", func() bool {
+		return p.cache.count(1) >= 1+runsAhead && p.cache.count(wholeItem) >= 1+runsAhead
+	})
+	p.Service.Close()
+	if n := p.cache.count(0); n != 1+runsAhead {
+		t.Errorf("a consumer loaded %d objects", n)
 	}
 }
 
@@ -112,6 +162,12 @@ type tieredPartition struct {
 }
 
 func newTieredPartition(t *testing.T, referenced func(context.Context) (func(string) bool, error)) *tieredPartition {
+	return newSizedPartition(t, referenced, 4<<10, 10, 1000)
+}
+
+func newSizedPartition(
+	t *testing.T, referenced func(context.Context) (func(string) bool, error), segmentBytes int64, batches, valueBytes int,
+) *tieredPartition {
 	p := &tieredPartition{store: objectstore.NewMemory(1)}
 	p.Service = newService(t, Config{Store: objectstore.Guard(p.store, &p.fence), CheckEvict: p.fence.CheckEvict,
 		Led: func() []Partition { return []Partition{{Replica: p.replica}} }, Referenced: referenced,
@@ -119,12 +175,13 @@ func newTieredPartition(t *testing.T, referenced func(context.Context) (func(str
 	p.Cluster = partitiontest.New(t, partitiontest.Options{Brokers: 1,
 		Configure: func(_ *partitiontest.Broker, cfg *partition.Config) {
 			cfg.Remote = p.Remote([16]byte{}, 0)
-			cfg.Settings = partition.Settings{SegmentBytes: 4 << 10, RetentionAge: -1,
+			cfg.Settings = partition.Settings{SegmentBytes: segmentBytes, RetentionAge: -1,
 				Tiering: partition.Tiering{Enabled: true, LocalAge: -1}}
 		}})
 	p.replica = p.Leader(1).Replica(1)
-	for range 10 {
-		if _, err := p.replica.Append(t.Context(), partition.AppendRequest{Batch: recordtest.Batch(1, 1000)}); err != nil {
+	for range batches {
+		req := partition.AppendRequest{Batch: recordtest.Batch(1, valueBytes)}
+		if _, err := p.replica.Append(t.Context(), req); err != nil {
 			t.Fatal(err)
 		}
 	}
