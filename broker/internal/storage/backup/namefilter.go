@@ -17,7 +17,7 @@ type nameFilter struct {
 	bits []byte
 }
 
-// newNameFilter returns a filter for the names in manifests of some stored size. A name takes at least 20 bytes there.
+// newNameFilter returns a filter for manifests of some stored size. A name and its checksum take about 20 bytes there.
 func newNameFilter(manifestBytes int64) *nameFilter {
 	return &nameFilter{seed: maphash.MakeSeed(), bits: make([]byte, min(filterBytesMin+manifestBytes, filterBytesMax))}
 }

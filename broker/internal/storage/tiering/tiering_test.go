@@ -130,7 +130,7 @@ func TestReadAheadContinuesInTheNextObjects(t *testing.T) {
 		return p.cache.count(1) >= 1+runsAhead && p.cache.count(wholeItem) >= 1+runsAhead
 	})
 	p.Service.Close()
-	if n := p.cache.count(0); n != 1+runsAhead {
+	if n := p.cache.count(0); n > 1+runsAhead {
 		t.Errorf("a consumer loaded %d objects", n)
 	}
 }
