@@ -17,6 +17,8 @@ type Fence interface {
 	CheckDelete(ctx context.Context) error
 	// CheckEvict precedes the removal of local data. It fails unless all brokers use the same store, and never blocks.
 	CheckEvict() error
+	// NoteChange follows an upload or a deletion, also a failed one, which may have had its effect. It never blocks.
+	NoteChange()
 }
 
 // Unfenced is a Fence that allows everything.
@@ -25,8 +27,9 @@ type Unfenced struct{}
 func (Unfenced) CheckWrite(context.Context) error  { return nil }
 func (Unfenced) CheckDelete(context.Context) error { return nil }
 func (Unfenced) CheckEvict() error                 { return nil }
+func (Unfenced) NoteChange()                       {}
 
-// Guard returns a Store that asks the fence before each change.
+// Guard returns a Store that asks the fence before each change, and tells it afterwards.
 func Guard(s Store, f Fence) Store { return guarded{s, f} }
 
 type guarded struct {
@@ -38,6 +41,7 @@ func (g guarded) Create(ctx context.Context, name string, body io.Reader, size i
 	if err := g.fence.CheckWrite(ctx); err != nil {
 		return err
 	}
+	defer g.fence.NoteChange()
 	return g.Store.Create(ctx, name, body, size)
 }
 
@@ -45,6 +49,7 @@ func (g guarded) Replace(ctx context.Context, name string, data []byte, ifVersio
 	if err := g.fence.CheckWrite(ctx); err != nil {
 		return err
 	}
+	defer g.fence.NoteChange()
 	return g.Store.Replace(ctx, name, data, ifVersion)
 }
 
@@ -52,5 +57,6 @@ func (g guarded) Delete(ctx context.Context, name string) error {
 	if err := g.fence.CheckDelete(ctx); err != nil {
 		return err
 	}
+	defer g.fence.NoteChange()
 	return g.Store.Delete(ctx, name)
 }

@@ -19,6 +19,10 @@ func ClusterPrefix(clusterID string) string { return clusterID + "/" }
 // OwnerName names the object that says which copy of a cluster may write under its prefix.
 func OwnerName(clusterID string) string { return ClusterPrefix(clusterID) + "owner" }
 
+// ChallengeName names the object that a starting broker overwrites to make a running owner renew the owner object. Its
+// content is random.
+func ChallengeName(clusterID string) string { return ClusterPrefix(clusterID) + "challenge" }
+
 // TopicPrefix begins the names of a topic's objects.
 func TopicPrefix(clusterID string, topicID [16]byte) string {
 	return ClusterPrefix(clusterID) + hex.EncodeToString(topicID[:]) + "/"

@@ -44,6 +44,9 @@ type Store interface {
 	Delete(ctx context.Context, name string) error
 }
 
+// UploadAgeMax is the age at which an unfinished upload counts as abandoned.
+const UploadAgeMax = 24 * time.Hour
+
 // Aborter is a Store in which a crashed writer can leave an unfinished upload, which takes space but is not listed.
 type Aborter interface {
 	// AbortUploads discards the unfinished uploads under a prefix that began before a time.

@@ -44,7 +44,7 @@ func (f *Fence) adoptIfConfirmed() {
 	}
 }
 
-// mayRenew reports whether this broker renews the token, which it has found unchanged in so many comparisons.
+// mayRenew reports whether this broker may renew the token, which it has found unchanged in so many comparisons.
 func (f *Fence) mayRenew(matches int) bool {
 	stale, allHaveAccess := matches > watchIntervals, f.checkAccess() == nil
 	if !f.cfg.Metadata.IsLeader() { // it stands in for a controller that has no access

@@ -2,13 +2,14 @@
 // topics.
 //
 // Cloned disks have the same cluster ID, and so the same prefix. The controller therefore replaces a random token in
-// the owner object at every interval (renew.go), and every broker compares that object with its metadata. A cluster
+// the owner object (renew.go), and at every interval each broker compares that object with its metadata. A cluster
 // that finds a token that it did not write is fenced. A broker with another store finds no token, or an old one.
 //
 // A copy that starts at once still finds its own token. So a broker deletes nothing until it has seen a renewal since
 // its start, and a controller that has seen none first watches the object for three intervals. A running original
-// renews within that time. A copy that was made during a renewal also accepts the next token, so the watch begins again
-// when the object changes. copied.go covers a copy that starts while the original is stopped.
+// renews within that time; watch.go says when a cluster renews, and why that suffices. A copy that was made during a
+// renewal also accepts the next token, so the watch begins again when the object changes. copied.go covers a copy that
+// starts while the original is stopped.
 package ownership
 
 import (
@@ -74,6 +75,7 @@ type Fence struct {
 	last       atomic.Pointer[comparison]
 	probed     atomic.Bool
 	copied     atomic.Bool
+	changed    atomic.Bool           // this broker has changed an object since Run last looked
 	problem    atomic.Pointer[error] // of Run's last step
 }
 
@@ -241,26 +243,27 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// Run compares, and renews on the controller, until ctx ends. Call it once the metadata is current.
+// Run compares, and renews when that is due, until ctx ends. Call it once the metadata is current.
 func (f *Fence) Run(ctx context.Context) {
 	f.markSynced()
 	f.adoptIfConfirmed()
-	watched, matches := "", 0
+	w := &watch{}
 	for running := f.awaitUse(ctx); running; {
+		f.collectReasons(ctx, w)
 		err := f.compare(ctx, 0)
 		if err == nil {
-			if token := f.last.Load().token; token != watched {
-				watched, matches = token, 0
-			}
-			matches++
+			w.found(f.last.Load().token)
 		}
 		if err == nil || isMismatch(err) {
 			err = errors.Join(err, f.report(ctx, err == nil))
 		}
+		if err == nil {
+			err = f.challenge(ctx, w)
+		}
 		pause := f.cfg.Every
-		if f.mayRenew(matches) {
+		if f.mayRenew(w.matches) || f.renewsForItself(w) {
 			if err == nil {
-				err = f.renew(ctx, f.owner().Epoch)
+				err = f.renewIfDue(ctx, w)
 			}
 			if err != nil && !isMismatch(err) {
 				pause /= 5 // a copy may be counting intervals

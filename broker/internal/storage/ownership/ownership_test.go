@@ -18,7 +18,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/wake"
-	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // The tests run on a virtual clock.
@@ -83,7 +82,7 @@ func start(t *testing.T, s *metadata.State, stores ...objectstore.Store) *cluste
 func startCopies(t *testing.T, s *metadata.State, copies int, stores ...objectstore.Store) *cluster {
 	if s == nil {
 		s = metadata.NewState()
-		s.ClusterID, s.Level = "c", feature.Tiering
+		s.ClusterID, s.Level = "c", challengeLevel
 		for id := range api.BrokerID(len(stores)) {
 			s.Brokers[id] = &metadata.Broker{ID: id, Incarnation: "i"}
 		}
@@ -281,7 +280,7 @@ func TestStoreWithoutConditionalWritesIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := start(t, nil, unconditional{objectstore.NewMemory(1)}).fences[0]
 		for range 3 {
-			want(t, f.CheckWrite(t.Context()), errUnconditional)
+			want(t, f.CheckWrite(t.Context()), objectstore.ErrUnconditional)
 			time.Sleep(3 * every)
 		}
 	})

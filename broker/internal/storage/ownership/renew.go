@@ -18,10 +18,7 @@ const (
 	tokenBytesMax = 128
 )
 
-var (
-	errContended     = errors.New("the owner object keeps changing")
-	errUnconditional = errors.New("the object store ignores conditional writes (If-Match and If-None-Match)")
-)
+var errContended = errors.New("the owner object keeps changing")
 
 // observation is the owner object, and what the metadata expected when it was read.
 type observation struct {
@@ -131,12 +128,8 @@ func (f *Fence) probe(ctx context.Context, token string) error {
 	if f.probed.Load() {
 		return nil
 	}
-	for _, wrong := range []objectstore.Version{"", "00000000000000000000000000000000"} {
-		if err := f.cfg.Store.Replace(ctx, f.name(), []byte(token), wrong); err == nil {
-			return errUnconditional
-		} else if !errors.Is(err, objectstore.ErrConflict) {
-			return err
-		}
+	if err := objectstore.CheckConditions(ctx, f.cfg.Store, f.name(), []byte(token)); err != nil {
+		return err
 	}
 	f.probed.Store(true)
 	return nil

@@ -16,9 +16,7 @@ const (
 	// backoffIntervalsMax is the longest pause between listings of a prefix whose objects are in backups.
 	backoffIntervalsMax = 360
 	topicsPerPass       = 256
-	// uploadAgeMax is the age at which an unfinished upload counts as abandoned.
-	uploadAgeMax = 24 * time.Hour
-	abortEvery   = time.Hour
+	abortEvery          = time.Hour
 )
 
 // Referenced returns a test for the objects that backups need.
@@ -60,7 +58,7 @@ func (s *sweeper) abortUploads(ctx context.Context) error {
 	}
 	s.aborted = time.Now()
 	prefix := objectstore.ClusterPrefix(metadata.LatestOf(s.cfg.Metadata).ClusterID)
-	return store.AbortUploads(ctx, prefix, time.Now().Add(-uploadAgeMax))
+	return store.AbortUploads(ctx, prefix, time.Now().Add(-objectstore.UploadAgeMax))
 }
 
 func (s *sweeper) dueTopics() (due [][16]byte) {

@@ -71,7 +71,7 @@ func (a *Admin) findLack(ctx context.Context) (string, error) {
 	return "has none of the cluster's backups", nil
 }
 
-// countStored counts a cluster's objects, except the owner object, until it has found enough tiered bytes.
+// countStored counts a cluster's objects, except those for fencing, until it has found enough tiered bytes.
 func (a *Admin) countStored(
 	ctx context.Context, clusterID string, enough int64,
 ) (objects int, tieredBytes int64, _ error) {
@@ -80,7 +80,7 @@ func (a *Admin) countStored(
 		if err != nil {
 			return 0, 0, err
 		}
-		if o.Name == objectstore.OwnerName(clusterID) {
+		if o.Name == objectstore.OwnerName(clusterID) || o.Name == objectstore.ChallengeName(clusterID) {
 			continue
 		}
 		objects++
