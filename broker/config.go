@@ -182,6 +182,8 @@ type Config struct {
 	// ObjectStore holds tiered segments and backups.
 	ObjectStore    ObjectStoreConfig
 	BackupSchedule BackupSchedule
+	// NoVersioningWarning keeps this broker from asking whether the bucket keeps old versions, and from warning of it.
+	NoVersioningWarning bool
 	// RestoreFrom is the ID of the backup that a new cluster begins from, or "latest:" and a cluster's ID, or "latest"
 	// if the store has the backups of only one cluster. All bootstrap brokers need it. It has no effect once the cluster
 	// is restored.
@@ -341,7 +343,7 @@ type Seams struct {
 	RetentionEvery time.Duration
 	// ObjectStore replaces the store that Config.ObjectStore names.
 	ObjectStore objectstore.Store
-	// OwnerEvery is how often the controller renews its ownership of the object store; 0: 10 s, or 1 s with FastGossip.
+	// OwnerEvery is how often brokers check the ownership of the object store; 0: 10 s, or 1 s with FastGossip.
 	OwnerEvery time.Duration
 	// RecoveryStep is called between the steps of a recovery from a lost quorum, so that it can end the broker there.
 	RecoveryStep func(step string)

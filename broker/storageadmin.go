@@ -42,6 +42,9 @@ func (b *Broker) openStorageAdmin(context.Context) error {
 	b.metrics.LookAtStorage(b.storage.Metrics)
 	b.runWhenReady("backup schedule", b.storage.RunSchedule)
 	b.runWhenReady("object store cleanup", func(ctx context.Context) { b.fence.Sweep(ctx, b.backups.Referenced) })
+	if !b.cfg.NoVersioningWarning {
+		b.runWhenReady("bucket versioning", b.storage.WatchVersioning)
+	}
 	return nil
 }
 

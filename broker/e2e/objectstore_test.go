@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -34,6 +35,13 @@ func awaitWarning(c *brokertest.Cluster, text string) {
 	})
 }
 
+// versionedBucket keeps old versions, and has no lifecycle rule.
+type versionedBucket struct{ objectstore.Store }
+
+func (versionedBucket) Versioning(context.Context) (objectstore.Versioning, error) {
+	return objectstore.Versioning{Known: true, Versions: true}, nil
+}
+
 func TestObjectStoreFromOutageToDeletion(t *testing.T) {
 	t.Parallel()
 	store, ctx := objectstore.NewMemory(1), t.Context()
@@ -44,7 +52,7 @@ func TestObjectStoreFromOutageToDeletion(t *testing.T) {
 		}
 	}
 	store.SetDown(true)
-	c := brokertest.Start(t, brokertest.Options{Tune: onStore(store)})
+	c := brokertest.Start(t, brokertest.Options{Tune: onStore(versionedBucket{store})})
 	admin := newClient(t, c).Admin()
 	awaitSizes := func(what string, ok func(client.TierSizes) bool) {
 		c.Eventually(what, func() error {
@@ -73,6 +81,8 @@ func TestObjectStoreFromOutageToDeletion(t *testing.T) {
 	awaitSizes("eviction", func(s client.TierSizes) bool { return s.RemoteBytes > 2*s.LocalBytes && s.BacklogBytes == 0 })
 	b, err := admin.CreateBackup(ctx, client.BackupOptions{})
 	check(err)
+	awaitWarning(c, "the bucket keeps old versions")
+	c.Eventually("the console warns", func() error { return pageHas(c, "/", "the bucket keeps old versions") })
 	for path, want := range map[string]string{"/": "last backup", "/topics": "B remote", "/topic?name=t": "</b> remote"} {
 		c.Eventually("the console shows "+want, func() error { return pageHas(c, path, want) })
 	}

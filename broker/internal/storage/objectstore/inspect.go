@@ -14,6 +14,18 @@ type Versioning struct {
 	SoftDelete bool
 }
 
+// Warning says what the settings cost. It is empty if deleted objects free their space, or a lifecycle rule does.
+func (v Versioning) Warning() string {
+	const manual = ": see docs/operating/object-store.md#versioned-buckets"
+	switch {
+	case v.Versions && !v.VersionsExpire:
+		return "the bucket keeps old versions, so deletions free no space unless a lifecycle rule expires them" + manual
+	case v.SoftDelete:
+		return "the bucket soft-deletes, so deleted objects are billed until its retention period ends" + manual
+	}
+	return ""
+}
+
 // Inspector is a Store that can read its bucket's settings.
 type Inspector interface {
 	// Versioning returns the zero value and no error if the request is denied or not implemented.

@@ -39,6 +39,8 @@ type Admin struct {
 	cfg   Config
 	// scheduleErr is the result of the last scheduled run on this broker.
 	scheduleErr atomic.Pointer[error]
+	// versioning is the bucket's last answer to WatchVersioning.
+	versioning atomic.Pointer[objectstore.Versioning]
 }
 
 // New returns an Admin that answers other brokers.

@@ -132,6 +132,9 @@ func (a *Admin) Warnings(ctx context.Context) (warnings []string) {
 	for _, r := range a.reports(ctx, "") {
 		warnings = append(warnings, r.problems...)
 	}
+	if v := a.versioning.Load(); v != nil && v.Warning() != "" {
+		warnings = append(warnings, v.Warning()+" (--no-versioning-warning hides this)")
+	}
 	s := a.route.Metadata.Latest()
 	paused := s.ExpiryPaused("")
 	for range s.PausedTopics() {

@@ -194,6 +194,8 @@ func (o *brokerOptions) Register(fs *pflag.FlagSet) {
 		"sampling ratio for record requests that have no parent trace")
 	fs.BoolVar(&o.Insecure, "insecure", false, "allow non-loopback listeners without TLS or authentication")
 	RegisterObjectStore(fs, &c.ObjectStore, "none")
+	fs.BoolVar(&c.NoVersioningWarning, "no-versioning-warning", false,
+		"do not warn in the cluster's status that the bucket keeps old versions or soft-deletes")
 	registerBackups(fs, &c.BackupSchedule, &c.RestoreFrom)
 	o.registerPolicies(fs)
 	o.registerLimits(fs)

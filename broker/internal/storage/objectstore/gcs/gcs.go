@@ -116,15 +116,17 @@ func (s *Store) Versioning(ctx context.Context) (objectstore.Versioning, error) 
 		SoftDeletePolicy struct {
 			RetentionDurationSeconds int64 `json:",string"`
 		}
+		Lifecycle struct{ Rule []lifecycleRule }
 	}
 	err := s.do(ctx, &request{method: http.MethodGet, path: s.bucketPath,
-		query: url.Values{"fields": {"versioning,softDeletePolicy"}}, receive: decodeInto(&bucket)})
+		query: url.Values{"fields": {"versioning,softDeletePolicy,lifecycle"}}, receive: decodeInto(&bucket)})
 	if errors.Is(err, objectstore.ErrDenied) || statusOf(err) == http.StatusNotImplemented {
 		return objectstore.Versioning{}, nil
 	} else if err != nil {
 		return objectstore.Versioning{}, fmt.Errorf("reading the bucket's settings: %w", err)
 	}
-	return objectstore.Versioning{Known: true, Versions: bucket.Versioning.Enabled,
+	expire := slices.ContainsFunc(bucket.Lifecycle.Rule, func(r lifecycleRule) bool { return r.expiresVersions(s.prefix) })
+	return objectstore.Versioning{Known: true, Versions: bucket.Versioning.Enabled, VersionsExpire: expire,
 		SoftDelete: bucket.SoftDeletePolicy.RetentionDurationSeconds > 0}, nil
 }
 
