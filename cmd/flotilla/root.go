@@ -134,6 +134,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 	for _, local := range []*cobra.Command{
 		brokercmd.BrokerCommand(a), brokercmd.DevCommand(a), brokercmd.ContainerCommand(a), securitycmd.CertsCommand(a),
 		kafkacheck.KafkaCheckCommand(a), logcmd.LogCommand(a), profilecmd.ProfileCommand(a), versionCommand(a),
+		brokercmd.ObjectStoreCommand(a),
 	} {
 		root.AddCommand(cli.WithoutProfile(local))
 	}

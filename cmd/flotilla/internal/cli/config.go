@@ -131,6 +131,25 @@ func ApplySettings(cmd *cobra.Command, env map[string]string) error {
 	return nil
 }
 
+// BorrowSettings gives the flags of cmd that are still unset the values that the environment or the file has for the
+// flags of the same names of another command. It follows ApplySettings.
+func BorrowSettings(cmd, from *cobra.Command, env map[string]string) error {
+	file, err := ReadConfigFile(ConfigPath(cmd, env), AllOptions(cmd.Root()))
+	if err != nil {
+		return err
+	}
+	for _, opt := range OptionsOf(from) {
+		opt.Flag = cmd.LocalNonPersistentFlags().Lookup(opt.Flag.Name)
+		if opt.Flag == nil || opt.Flag.Changed {
+			continue
+		}
+		if err := applyOption(cmd, opt, env, file); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // effectiveOptions lists the options that cmd accepts: its own and those of the commands above it.
 func effectiveOptions(cmd *cobra.Command) []Option {
 	var opts []Option

@@ -32,7 +32,7 @@ const ExitCodesHelp = `Exit codes:
   4    unavailable: no broker reachable, or timeout; retriable
   5    conflict with the current state: already exists, group has members, ...
   6    bad data: corrupt log, or rejected input lines
-  7    unhealthy (health, cluster status --check)
+  7    unhealthy (health, cluster status --check, object-store check)
   130  interrupted`
 
 // codedError is an error that knows the exit code it asks for.
