@@ -23,7 +23,11 @@ The exit code is 7 if an operation fails, and 4 if the store does not answer.`
 
 // ObjectStoreCommand groups the commands that use an object store without a cluster.
 func ObjectStoreCommand(a *cli.App) *cobra.Command {
-	return cli.GroupOf(&cobra.Command{Use: "object-store", Short: "Check an object store"}, storeCheckCommand(a))
+	return cli.GroupOf(&cobra.Command{
+		Use:     "object-store",
+		Short:   "Check an object store",
+		Example: "  flotilla object-store check --config /etc/flotilla.yaml",
+	}, storeCheckCommand(a))
 }
 
 func storeCheckCommand(a *cli.App) *cobra.Command {
