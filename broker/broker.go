@@ -41,6 +41,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/descriptors"
 	"github.com/flotilla-log/flotilla/broker/groups"
 	"github.com/flotilla-log/flotilla/broker/internal/admin"
+	"github.com/flotilla-log/flotilla/broker/internal/base/keyring"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/load/growth"
 	"github.com/flotilla-log/flotilla/broker/internal/load/monitor"
@@ -48,6 +49,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/links"
 	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/internal/recovery/reconcile"
+	"github.com/flotilla-log/flotilla/broker/internal/secrets"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/server/readiness"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/backup"
@@ -159,6 +161,10 @@ type Broker struct {
 	quotas    *quota.Quotas
 	audit     *audit.Log      // nil: there is none
 	tracer    *tracing.Tracer // nil: none
+
+	secretKeys keyring.File // empty without Config.SecretsKeyFile
+	secrets    *secrets.Keeper
+
 	// resolved has an IP address and port for each listen address with a host name.
 	resolved map[string]string
 	// sameAddr says that the metadata on disk had this broker's present peer address. It is set before nodeRef.

@@ -108,6 +108,9 @@ type Config struct {
 	// BootstrapPassword lets the first of SuperUsers log in with it when a new cluster begins. Of several brokers that
 	// have one, the cluster's first leader decides. It has no effect on a cluster that is there.
 	BootstrapPassword string
+	// SecretsKeyFile has the keys that encrypt the secrets in the metadata (see secure.GenerateSecretsKey). It is read
+	// again while the broker runs. Empty: the broker can neither encrypt nor decrypt secrets.
+	SecretsKeyFile string
 	// SessionLifetime is after which time Kafka clients that have logged in have to do so again (KIP-368). 0: those
 	// with a token when that ends, others never.
 	SessionLifetime time.Duration

@@ -33,6 +33,7 @@ func (b *Broker) openSecurity(context.Context) (err error) {
 func (b *Broker) openLogins(context.Context) error {
 	b.logins = auth.New(b.admin.Credential)
 	b.logins.TakeTenants(b.loginTenant)
+	b.logins.TakeServerKeys(b.admin.ServerKey)
 	if b.security != nil {
 		b.logins.TakeClusterSecret(func() []byte { return b.security.GossipKeys()[0] })
 	}

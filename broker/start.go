@@ -44,6 +44,7 @@ func (b *Broker) Start(ctx context.Context) error {
 		b.serveHealth,
 		b.openDataDir,
 		b.openSecurity,
+		b.openSecretKeys,
 		b.openLogins,
 		b.openAudit,
 		b.openTracing,
@@ -57,6 +58,7 @@ func (b *Broker) Start(ctx context.Context) error {
 		b.openMetadata,
 		b.openFence,
 		b.openAdmin,
+		b.openSecrets,
 		b.openServices,
 		b.openBackups,
 		b.openModules,
@@ -213,11 +215,12 @@ func (b *Broker) openTransport(context.Context) error {
 func (b *Broker) openMetadata(context.Context) error {
 	n, err := metadata.Open(metadata.Config{
 		Dir: filepath.Join(b.cfg.DataDir, metadataDir), Identity: b.identity, Transport: b.transport,
-		Stable:    b.stable.Group(metadata.Group),
-		Stores:    b.cfg.Seams.MetadataStores,
-		Levels:    b.cfg.Seams.Levels,
-		FirstUser: b.firstUser,
-		Restore:   b.cfg.RestoreFrom != "",
+		Stable:     b.stable.Group(metadata.Group),
+		Stores:     b.cfg.Seams.MetadataStores,
+		Levels:     b.cfg.Seams.Levels,
+		FirstUser:  b.firstUser,
+		SecretKeys: &b.secretKeys,
+		Restore:    b.cfg.RestoreFrom != "",
 		Timing: metadata.Timing{
 			Heartbeat: b.cfg.Timing.MetadataHeartbeat, SnapshotEvery: b.cfg.Seams.MetadataSnapshotEvery,
 		},

@@ -64,6 +64,7 @@ func (b *Broker) Status(ctx context.Context) (api.ClusterStatus, error) {
 	status, err := b.served.Status(ctx)
 	b.addQuorumStatus(&status)
 	status.Warnings = append(status.Warnings, b.storage.Warnings(ctx)...)
+	status.Warnings = append(status.Warnings, b.secrets.Warnings(ctx)...)
 	status.Warnings = append(status.Warnings, b.modules.Status().Warnings...)
 	return status, err
 }

@@ -100,6 +100,8 @@ type Authenticator struct {
 	tenant  func(name string) *tenancy.Tenant
 
 	clusterSecret func() []byte // see TakeClusterSecret
+	// openServerKey may be nil. See TakeServerKeys.
+	openServerKey func(user string, m api.Mechanism, storedKey []byte) ([]byte, error)
 }
 
 var _ api.Authenticator = (*Authenticator)(nil)

@@ -71,6 +71,8 @@ func (c *challenge) Step(ctx context.Context, message []byte) ([]byte, bool, err
 	}
 	c.over = true
 	var answer string
+	var keyErr error
+	c.cred, keyErr = c.a.withServerKey(c.user, c.mechanism, c.cred)
 	name := c.conv.Username()
 	err := c.a.slow.attempt(ctx, c.host, name, func() error {
 		var ok bool
@@ -84,6 +86,8 @@ func (c *challenge) Step(ctx context.Context, message []byte) ([]byte, bool, err
 		return nil, false, err
 	case id != "" && id != name:
 		return nil, false, errOther()
+	case keyErr != nil: // the client has proved that it knows the password, so it may learn the reason
+		return nil, false, api.Errorf(api.CodeAuthenticationFailed, "authentication failed: %v", keyErr)
 	}
 	c.session = c.a.session(c.user, c.mechanism, c.cred)
 	return []byte(answer), true, nil

@@ -29,7 +29,12 @@ func (a *Authenticator) Signature(
 	name := a.user(login)
 	err = a.slow.attempt(ctx, host, login, func() error {
 		for _, h := range hashes {
-			if c, ok := a.lookup(name, h.mechanism); ok && !importedhash.Is(c.Salt) && fits(SecretKey(c)) {
+			c, ok := a.lookup(name, h.mechanism)
+			if !ok || importedhash.Is(c.Salt) {
+				continue
+			}
+			// The caller has proved nothing, so only the cluster's status names a key that cannot be decrypted.
+			if opened, err := a.withServerKey(name, h.mechanism, c); err == nil && fits(SecretKey(opened)) {
 				s = a.session(name, h.mechanism, c)
 				return nil
 			}

@@ -258,6 +258,7 @@ var kinds = map[string]func() Command{
 	"set-last-backup":    func() Command { return &SetLastBackup{} },
 	"alter-user":         func() Command { return &AlterUser{} },
 	"alter-account":      func() Command { return &AlterAccount{} },
+	"reseal-secrets":     func() Command { return &ResealSecrets{} },
 	"alter-acls":         func() Command { return &AlterACLs{} },
 	"alter-quotas":       func() Command { return &AlterQuotas{} },
 }

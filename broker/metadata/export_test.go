@@ -9,7 +9,7 @@ import (
 // A new field of State must be copied by takeContents, or be listed here.
 func TestBackupCoversState(t *testing.T) {
 	own := []string{"ClusterID", "Version", "Level", "Restored", "Rebalance", "Brokers", "Retired", "ObjectStore",
-		"ACLRevision", "QuotaRevision", "Recovery", "Lost", "KeptGroups"}
+		"ACLRevision", "QuotaRevision", "Recovery", "Lost", "KeptGroups", "SecretsKey"}
 	var from, to State
 	fields := reflect.ValueOf(&from).Elem()
 	for i := range fields.NumField() {

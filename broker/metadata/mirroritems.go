@@ -57,6 +57,11 @@ func (c *MirrorItems) check(s *State) error {
 		err = cmp.Or(err, checkCopiedTenant(s, t))
 	}
 	for _, u := range c.Users {
+		for _, credential := range u.Credentials {
+			if err == nil && len(credential.ServerKey) == 0 {
+				err = api.Errorf(api.CodeUnacceptableCredential, "the source cannot decrypt the credential: see its status")
+			}
+		}
 		if len(u.Credentials) > 0 {
 			err = cmp.Or(err, (&AlterUser{Name: u.Name, Set: u.Credentials}).check(s))
 		}

@@ -33,6 +33,8 @@ type Mirror struct {
 	PeerAttempt uint64 `json:"peer_attempt,omitempty"`
 	// Copied is ignored in SetMirror. It outlives a switchover, so that it still holds after the switch back.
 	Copied MirrorCopies `json:"copied,omitzero"`
+	// SealedSecrets, unless it is empty, replaces the Key and the Password of Source. See Node.OpenSource.
+	SealedSecrets []byte `json:"sealed_secrets,omitempty"`
 }
 
 // MirrorSource says how to reach a link's source. Its JSON contains secrets.
@@ -170,7 +172,7 @@ func (c *SetMirror) apply(ch *change) (Result, error) {
 		return Result{}, nil
 	}
 	if m.State == mirror.Promoted {
-		m.Source = m.Source.WithoutSecrets()
+		m.Source, m.SealedSecrets = m.Source.WithoutSecrets(), nil
 	}
 	m.Copied = MirrorCopies{}
 	if old := ch.s.Mirrors[m.Name]; old != nil && old.SourceClusterID == m.SourceClusterID {
@@ -259,7 +261,7 @@ func (s *State) pauseMirrors(revision uint64) {
 		case MirrorFollowing:
 			m.State = mirror.Paused
 		case MirrorWritable:
-			m.State = mirror.Promoted
+			m.State, m.SealedSecrets = mirror.Promoted, nil
 		}
 	}
 	for _, t := range s.AllTopics() {

@@ -39,6 +39,8 @@ type Config struct {
 	Levels feature.Range
 	// FirstUser becomes part of a cluster whose first leader is this node.
 	FirstUser *AlterUser
+	// SecretKeys seal and open the secrets in the metadata; nil: the broker has no keys.
+	SecretKeys SecretKeys
 	// Restore makes such a cluster begin from a backup.
 	Restore bool
 	// Stores replace raft.db and the snapshots in Dir, for simulated disks; nil: the files.

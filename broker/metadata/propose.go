@@ -39,6 +39,10 @@ func (n *Node) Propose(ctx context.Context, c Command) (Result, error) {
 		}
 		return Result{}, err
 	}
+	c, err := n.sealCommand(c)
+	if err != nil {
+		return Result{}, err
+	}
 	data, err := encodeCommand(randomName(), c)
 	if err != nil {
 		return Result{}, err

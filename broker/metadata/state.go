@@ -80,6 +80,9 @@ type State struct {
 	// Quotas say how much clients may use. QuotaRevision grows with each change of them.
 	Quotas        []api.Quota `json:"quotas,omitempty"`
 	QuotaRevision uint64      `json:"quota_revision,omitempty"`
+	// SecretsKey is the ID of the key that new secrets are sealed with; empty: they are stored in clear. A restore does
+	// not carry it over.
+	SecretsKey string `json:"secrets_key,omitempty"`
 	// ObjectStore belongs to this cluster alone. A restore does not carry it over.
 	ObjectStore ObjectStore `json:"object_store,omitzero"`
 

@@ -24,8 +24,8 @@ type User struct {
 	Credentials map[api.Mechanism]Credential `json:"credentials"`
 }
 
-// Credential is what a password is checked with (RFC 5802). The password cannot be had from it but by trying, nor can
-// anybody log in with it.
+// Credential is what a password is checked with (RFC 5802). The password can be found from it only by guessing.
+// The ServerKey is a secret, because the user's AWS secret key is computed from it.
 type Credential struct {
 	Iterations int    `json:"iterations"`
 	Salt       []byte `json:"salt"`
@@ -34,6 +34,9 @@ type Credential struct {
 	// SetByTag says that RabbitMQ's tag administrator, and no ACL, has allowed setting the password. It then does not
 	// count for a user who administers the cluster or a tenant. It needs feature.HostPermissions.
 	SetByTag bool `json:"set_by_tag,omitempty"`
+	// SealedServerKey, unless it is empty, replaces ServerKey. Only Node.Propose sets it in a command. See
+	// Node.OpenCredential.
+	SealedServerKey []byte `json:"sealed_server_key,omitempty"`
 }
 
 // AlterUser sets and removes credentials of a user, all or none of them. The user is created with its first
@@ -73,6 +76,9 @@ func (c *AlterUser) check(s *State) error {
 		}
 		if slices.Contains(c.Remove, m) {
 			return api.Errorf(api.CodeInvalidRequest, "the credential of user %q for %s is both set and removed", c.Name, m)
+		}
+		if len(cred.SealedServerKey) > 0 {
+			return api.Errorf(api.CodeUnacceptableCredential, "the credential of user %q is encrypted already", c.Name)
 		}
 		if cred.Iterations < minIterations || cred.Iterations > maxIterations {
 			return api.Errorf(api.CodeUnacceptableCredential, "%d iterations for user %q: use %d to %d", cred.Iterations, c.Name,

@@ -68,7 +68,7 @@ func TestChartCommands(t *testing.T) {
 			"objectStore.existingSecret=keys,objectStore.caSecret=ca,backup.every=6h,backup.restoreFrom=latest"},
 			map[string]string{"object-store": "s3://bucket/a", "backup-every": "6h0m0s", "restore-from": "latest"}},
 		{"node ports", "3", "flotilla-1", []string{chartExternal, "external.type=NodePort,rack.source=pod",
-			"tls.existingSecret=own,gossip.existingSecret=own,spread.nodes=preferred"},
+			"tls.existingSecret=own,gossip.existingSecret=own,spread.nodes=preferred,secretsKey.existingSecret=own"},
 			map[string]string{"rack": "pod-zone", "advertise-grpc-addr": "b1.example.com:31101",
 				"kafka-listener": `["EXTERNAL=:9094,advertised=b1.example.com:31001"]`}},
 	} {

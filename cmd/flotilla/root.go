@@ -135,6 +135,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 		brokercmd.BrokerCommand(a), brokercmd.DevCommand(a), brokercmd.ContainerCommand(a), securitycmd.CertsCommand(a),
 		kafkacheck.KafkaCheckCommand(a), logcmd.LogCommand(a), profilecmd.ProfileCommand(a), versionCommand(a),
 		brokercmd.ObjectStoreCommand(a),
+		securitycmd.SecretsKeyCommand(a),
 	} {
 		root.AddCommand(cli.WithoutProfile(local))
 	}

@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -25,6 +27,16 @@ func (ad *Admin) Credential(user string, m api.Mechanism) (auth.Credential, bool
 		return auth.Credential{}, false
 	}
 	return auth.Credential{Iterations: c.Iterations, Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey}, ok
+}
+
+// ServerKey decrypts the ServerKey that Credential has left empty.
+func (ad *Admin) ServerKey(user string, m api.Mechanism, storedKey []byte) ([]byte, error) {
+	u := ad.node.Latest().Users[user]
+	if u == nil || !bytes.Equal(u.Credentials[m].StoredKey, storedKey) {
+		return nil, errors.New("the password has changed")
+	}
+	c, err := ad.node.OpenCredential(user, m, u.Credentials[m])
+	return c.ServerKey, err
 }
 
 // DescribeUsers implements api.Users.

@@ -106,6 +106,7 @@ var kinds = []kind{
 	{"pulsar-policies", feature.PulsarPolicies, writePulsarPolicies, checkPulsarPolicies},
 	{"accounts", feature.HostPermissions, writeAccounts, checkAccounts},
 	{"host-parameters", feature.HostParameters, writeHostParameters, checkHostParameters},
+	{"secrets", secretsLevel, writeSecrets, checkSecrets},
 	{"backup", feature.Backup, writeBackup, checkBackup}, // last, so that it holds all other kinds
 }
 
@@ -177,6 +178,10 @@ func startWithStore(t *testing.T, file, name string, prepare func(*broker.Config
 		ok(t, os.CopyFS(dir, objects))
 		store.URL = "file://" + dir
 	}
+	var keyFile string
+	if m.Level >= secretsLevel {
+		keyFile = secretsKeyFile(t)
+	}
 	age := time.Since(m.Written)
 	return brokertest.Start(t, brokertest.Options{Brokers: 1, AMQP: true, Tune: func(cfg *broker.Config) {
 		cfg.ObjectStore, cfg.Seams.OwnerEvery = store, 200*time.Millisecond
@@ -184,7 +189,7 @@ func startWithStore(t *testing.T, file, name string, prepare func(*broker.Config
 		for _, protocol := range laterProtocols {
 			ok(t, cfg.SetOption(protocol+"-addr", "127.0.0.1:0"))
 		}
-		cfg.OffsetsRetention = century
+		cfg.OffsetsRetention, cfg.SecretsKeyFile = century, keyFile
 		cfg.Compaction.Every = time.Hour // the test must see what the release has compacted
 		cfg.Seams.Clock = func() time.Time { return time.Now().Add(-age) }
 		if cfg.ID == 1 {

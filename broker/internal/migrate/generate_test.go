@@ -39,6 +39,9 @@ func TestGenerate(t *testing.T) {
 		flags = append(flags, "--sqs-addr", lease.Addrs[0], "--pubsub-addr", lease.Addrs[1],
 			"--tls-dir", tlsDir, "--tls-mode=allow")
 	}
+	if bytes.Contains(help, []byte("--secrets-key-file")) {
+		flags = append(flags, "--secrets-key-file", secretsKeyFile(t))
+	}
 	later := func(protocol string) string { return lease.Addrs[3+slices.Index(laterProtocols, protocol)] }
 	for _, protocol := range laterProtocols {
 		if name := "--" + protocol + "-addr"; bytes.Contains(help, []byte(name)) {

@@ -28,6 +28,7 @@ const (
 	BrokerHistory  = 0x0211
 	BrokerDiagnose = 0x0212
 	BrokerClock    = 0x0214
+	SecretsKeys    = 0x02E0
 	BrokerAddress  = 0x0970
 	LoadReport     = 0x0A40
 	LoadUsage      = 0x0A00
@@ -321,6 +322,7 @@ var names = map[uint16]string{
 	StorageReport:         "storage.report",
 	ReclaimFetches:        "reclaim.fetches",
 	ReclaimDelete:         "reclaim.delete",
+	SecretsKeys:           "secrets.keys",
 	MirrorSurvey:          "mirror.survey",
 	MirrorSync:            "mirror.sync",
 	MirrorQueues:          "mirror.queues",

@@ -34,6 +34,8 @@ type Link struct {
 	Paused         bool
 	BytesPerSecond int64 // this broker's share; 0: no limit
 	Partitions     []Partition
+	// SourceErr is why Source is unknown. The link then does not run, and its partitions report the error.
+	SourceErr error
 }
 
 // Partition is a mirror partition that this broker leads.
@@ -133,6 +135,9 @@ func (f *Fetchers) Update(links []Link) {
 }
 
 func (f *Fetchers) linkFor(spec Link) (*link, error) {
+	if spec.SourceErr != nil {
+		return nil, spec.SourceErr
+	}
 	if l := f.links[spec.Name]; l != nil && l.source.Equal(spec.Source) && l.clusterID == spec.ClusterID {
 		return l, nil
 	}

@@ -26,6 +26,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -86,6 +87,18 @@ func userItem(u *metadata.User) item {
 	return item{keyOf(userKind, tenancy.Of(u.Name), u.Name), encode(u.Credentials)}
 }
 
+// opened returns a user with its credentials decrypted, because each cluster has keys of its own. A credential that
+// this broker cannot decrypt has no ServerKey: a target refuses and names it, and replaces such a copy of its own.
+func (c *Copier) opened(u *metadata.User) *metadata.User {
+	out := &metadata.User{Name: u.Name, Credentials: maps.Clone(u.Credentials)}
+	for m, credential := range u.Credentials {
+		if len(credential.SealedServerKey) > 0 {
+			out.Credentials[m], _ = c.cfg.Route.Metadata.OpenCredential(u.Name, m, credential)
+		}
+	}
+	return out
+}
+
 func aclItem(a api.ACL) item {
 	return item{keyOf(aclKind, tenancy.Of(a.Name), string(encode(a))), encode(true)}
 }
@@ -133,10 +146,12 @@ type scope struct {
 	tenants func(tenancy.Key) bool
 	// topics is nil for the copier of the cluster's items.
 	topics map[string]bool
+	// opened is Copier.opened.
+	opened func(*metadata.User) *metadata.User
 }
 
 func (c *Copier) scope(options metadata.MirrorOptions, topics []*metadata.Topic) scope {
-	sc := scope{options: options, tenants: options.TenantMatcher()}
+	sc := scope{options: options, tenants: options.TenantMatcher(), opened: c.opened}
 	if c.ofTopics {
 		sc.topics = map[string]bool{}
 		for _, t := range topics {
@@ -186,7 +201,7 @@ func (sc scope) clusterItems(s *metadata.State) []item {
 		all = append(all, tenantItem(t))
 	}
 	for _, u := range s.Users {
-		all = append(all, userItem(u))
+		all = append(all, userItem(sc.opened(u)))
 	}
 	for _, a := range s.ACLs {
 		all = append(all, aclItem(a))

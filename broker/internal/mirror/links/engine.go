@@ -118,9 +118,12 @@ func (e *Engine) assignFetchers(s *metadata.State, local *localMirrors) {
 		if m.Mode() != metadata.MirrorFollowing {
 			continue
 		}
-		l := fetcher.Link{Name: m.Name, Source: source.Config(m.Source), ClusterID: m.SourceClusterID,
-			Paused: m.State == mirror.Paused}
-		l.Partitions = led[m.Name]
+		l := fetcher.Link{Name: m.Name, ClusterID: m.SourceClusterID, Paused: m.State == mirror.Paused,
+			Partitions: led[m.Name]}
+		if len(l.Partitions) > 0 {
+			opened, err := e.route.Metadata.OpenSource(m)
+			l.Source, l.SourceErr = source.Config(opened), err
+		}
 		if total := local.totals[m.Name]; m.BytesPerSecond > 0 && total > 0 {
 			l.BytesPerSecond = max(m.BytesPerSecond/int64(total)*int64(len(l.Partitions)), 1)
 		}

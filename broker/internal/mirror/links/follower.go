@@ -92,10 +92,35 @@ func (e *Engine) assignFollowers(ctx context.Context, wg *sync.WaitGroup, wanted
 	}
 }
 
+// awaitConnection tries to connect until ctx ends, because a missing secrets key may be added at any time.
+func (e *Engine) awaitConnection(ctx context.Context, f *follower) (remote, error) {
+	for logged := false; ; logged = true {
+		link := f.link
+		if m := e.state().Mirrors[link.Name]; m != nil && m.Revision == link.Revision {
+			link = m // a rotation of the key keeps the revision
+		}
+		src, err := e.connect(link)
+		if err == nil {
+			return src, nil
+		}
+		if !logged {
+			e.route.Logger.Warn("a mirror cannot connect to its source; will retry", "mirror", link.Name, "error", err)
+		}
+		failed := outcome{Synced: f.last.Load().Synced, Error: err.Error(), Refused: true}
+		f.last.Store(&failed)
+		select {
+		case <-ctx.Done():
+			return remote{}, ctx.Err()
+		case req := <-f.requests:
+			req.reply <- failed
+		case <-time.After(e.cfg.SyncEvery):
+		}
+	}
+}
+
 func (e *Engine) follow(ctx context.Context, f *follower) {
-	src, err := e.connect(f.link)
+	src, err := e.awaitConnection(ctx, f)
 	if err != nil {
-		f.last.Store(&outcome{Error: err.Error()})
 		return
 	}
 	defer src.Close()

@@ -29,16 +29,22 @@ var (
 type remote struct {
 	*source.Client
 	link *metadata.Mirror
+	// opened is the link's source with its secrets decrypted.
+	opened metadata.MirrorSource
 }
 
 type sourceTopics = map[string]kmsg.MetadataResponseTopic
 
 func (e *Engine) connect(m *metadata.Mirror) (remote, error) {
-	c, err := source.New(source.Config(m.Source), e.cfg.Dial)
+	opened, err := e.route.Metadata.OpenSource(m)
+	if err != nil {
+		return remote{}, err
+	}
+	c, err := source.New(source.Config(opened), e.cfg.Dial)
 	if err != nil {
 		return remote{}, invalid("%v", err)
 	}
-	return remote{c, m}, nil
+	return remote{c, m, opened}, nil
 }
 
 func orEmpty(s *string) string { return *cmp.Or(s, new(string)) }

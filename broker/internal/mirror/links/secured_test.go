@@ -24,7 +24,7 @@ import (
 )
 
 // securedPair returns two clusters with TLS and ACLs, and how the first one's administrator logs in.
-func securedPair(t *testing.T) (from, to *site, source mirror.Source) {
+func securedPair(t *testing.T, tune ...func(*broker.Config)) (from, to *site, source mirror.Source) {
 	t.Parallel()
 	const password = "a long password"
 	dir := t.TempDir()
@@ -32,7 +32,8 @@ func securedPair(t *testing.T) (from, to *site, source mirror.Source) {
 	equal(t, err, nil)
 	equal(t, ca.IssueBroker(dir+"/1", "1", nil, time.Hour), nil)
 	secured := func(cfg *broker.Config) { cfg.TLSDir, cfg.BootstrapPassword = dir+"/1", password }
-	from, to = start(t, 1, secured), start(t, 1, secured)
+	tune = append(tune, secured)
+	from, to = start(t, 1, tune...), start(t, 1, tune...)
 	return from, to, mirror.Source{Brokers: from.source().Brokers, TLS: true, Mechanism: "SCRAM-SHA-256",
 		CA: string(try(os.ReadFile(dir + "/1/ca.crt")).must(t)), User: "admin", Password: password}
 }

@@ -59,6 +59,9 @@ func (e *Engine) status(ctx context.Context, m *metadata.Mirror) mirror.Status {
 	last, err := e.askController(ctx, m, syncReport)
 	out.LastSync, out.Error, out.Warnings = last.Synced, last.Error, last.Warnings
 	out.Warnings = append(out.Warnings, views.heldBack()...)
+	if _, err := e.route.Metadata.OpenSource(m); err != nil { // a paused link has no round that would report this
+		out.Warnings = append(out.Warnings, err.Error())
+	}
 	if err != nil {
 		out.Error = "asking the controller: " + err.Error()
 	}

@@ -125,7 +125,7 @@ func (p *promotion) step(step string) mirror.PeerRequest {
 
 // reverseSource applies the defaults of PromoteRequest.Reverse.
 func (p *promotion) reverseSource() mirror.Source {
-	s, own := p.req.Reverse, p.link.Source
+	s, own := p.req.Reverse, p.src.opened
 	if s.User == "" && s.Cert == "" {
 		s.Cert, s.Key = own.Cert, own.Key
 		if own.TLS { // otherwise the password would travel in clear text

@@ -33,9 +33,11 @@ func credentialsFor(p mqadmin.Password, old *metadata.User) (map[api.Mechanism]m
 	}
 	set := map[api.Mechanism]metadata.Credential{}
 	for m, salt := range salts {
-		if old != nil && importedhash.Alike(old.Credentials[m].Salt, salt) && isDerivedFrom(old.Credentials[m], m, secret) {
-			set[m] = old.Credentials[m]
-			continue
+		if old != nil && importedhash.Alike(old.Credentials[m].Salt, salt) {
+			if again, same := rederive(old.Credentials[m], m, secret); same {
+				set[m] = again
+				continue
+			}
 		}
 		c, err := derive(m, secret, salt, iterations)
 		if err != nil {
@@ -46,12 +48,14 @@ func credentialsFor(p mqadmin.Password, old *metadata.User) (map[api.Mechanism]m
 	return set, nil
 }
 
-func isDerivedFrom(c metadata.Credential, m api.Mechanism, secret string) bool {
+// rederive reports whether a credential stands for a secret. If so, it returns the credential with its ServerKey in
+// clear, which also repairs one whose secrets key is lost.
+func rederive(c metadata.Credential, m api.Mechanism, secret string) (_ metadata.Credential, same bool) {
 	if c.Iterations == 0 {
-		return false
+		return c, false
 	}
 	again, err := derive(m, secret, c.Salt, c.Iterations)
-	return err == nil && hmac.Equal(again.StoredKey, c.StoredKey)
+	return again, err == nil && hmac.Equal(again.StoredKey, c.StoredKey)
 }
 
 func derive(m api.Mechanism, secret string, salt []byte, rounds int) (metadata.Credential, error) {

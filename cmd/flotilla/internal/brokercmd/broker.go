@@ -165,6 +165,8 @@ func (o *brokerOptions) Register(fs *pflag.FlagSet) {
 	fs.StringVar(&c.TLSDir, "tls-dir", "",
 		"directory with ca.crt, tls.crt, tls.key and gossip.key (see 'flotilla certs broker'); empty: no encryption or "+
 			"authentication")
+	fs.StringVar(&c.SecretsKeyFile, "secrets-key-file", "",
+		"file with the keys that encrypt stored secrets (see 'flotilla secrets-key'); empty: they are stored in clear")
 	fs.Var(&c.TLSMode, "tls-mode",
 		"TLS mode: require, or allow and prefer for enabling TLS on a running cluster")
 	fs.StringSliceVar(&o.superUsers, "super-users", []string{"admin"},

@@ -1,6 +1,7 @@
 package brokercmd
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -17,7 +18,8 @@ import (
 // devCertificates is how long certificates are valid: longer than any development cluster is used.
 const devCertificates = 10 * 365 * 24 * time.Hour
 
-// secureDev gives the brokers and their clients certificates, unless an earlier start has.
+// secureDev gives the brokers and their clients certificates, and the brokers a secrets key, unless an earlier start
+// has.
 func secureDev(dir string, configs []broker.Config) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -27,8 +29,13 @@ func secureDev(dir string, configs []broker.Config) error {
 	if err != nil {
 		return err
 	}
+	keyFile := filepath.Join(dir, "secrets.key")
+	if _, err := secure.GenerateSecretsKey(keyFile); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
 	for i := range configs {
 		cfg := &configs[i]
+		cfg.SecretsKeyFile = cmp.Or(cfg.SecretsKeyFile, keyFile)
 		cfg.TLSDir = filepath.Join(dir, "certs", fmt.Sprintf("broker-%d", cfg.ID))
 		if err := dropStaleCertificate(cfg.TLSDir, cfg.AdvertiseHost); err != nil {
 			return err

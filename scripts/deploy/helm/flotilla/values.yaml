@@ -48,6 +48,11 @@ resources:
   limits:
     memory: 4Gi
 
+secretsKey:
+  # A secret whose key "secrets.key" holds a file from 'flotilla secrets-key generate'. It encrypts the credentials of
+  # mirrors and the signing keys of users. Empty: they are stored in clear. Keep a copy: a restore needs it.
+  existingSecret: ""
+
 tls:
   # false disables encryption, authentication and ACLs.
   enabled: true

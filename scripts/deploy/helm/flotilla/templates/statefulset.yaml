@@ -96,6 +96,9 @@ spec:
             {{- range $listener, $port := $ports }}
             - --{{ $listener }}-addr=:{{ $port }}
             {{- end }}
+            {{- if (.Values.secretsKey).existingSecret }}
+            - --secrets-key-file=/etc/flotilla/secrets-key/secrets.key
+            {{- end }}
             {{- if .Values.tls.enabled }}
             - --tls-dir=/etc/flotilla/tls
             - --bootstrap-admin=/etc/flotilla/admin/password
@@ -160,6 +163,9 @@ spec:
             {{- if (.Values.objectStore).existingSecret }}
             - {name: object-store, mountPath: /etc/flotilla/object-store, readOnly: true}
             {{- end }}
+            {{- if (.Values.secretsKey).existingSecret }}
+            - {name: secrets-key, mountPath: /etc/flotilla/secrets-key, readOnly: true}
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -205,6 +211,15 @@ spec:
                   name: {{ quote . }}
                   items: [{key: ca.crt, path: ca.crt}]
               {{- end }}
+        {{- end }}
+        {{- with (.Values.secretsKey).existingSecret }}
+        - name: secrets-key
+          projected:
+            defaultMode: 288 # 0440
+            sources:
+              - secret:
+                  name: {{ quote . }}
+                  items: [{key: secrets.key, path: secrets.key}]
         {{- end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}

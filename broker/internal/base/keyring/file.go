@@ -1,0 +1,72 @@
+package keyring
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"sync/atomic"
+)
+
+// File holds the keys that a file had when it was last valid. The zero value has no keys. Only one goroutine calls
+// Load; the other methods are for all.
+type File struct {
+	state atomic.Pointer[loaded]
+}
+
+type loaded struct {
+	ring Ring
+	err  error
+}
+
+// Read returns the contents of a valid key file, and its keys.
+func Read(path string) ([]byte, Ring, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, Ring{}, err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, fileBytesMax+1))
+	if err != nil {
+		return nil, Ring{}, err
+	}
+	ring, err := Parse(data)
+	if err != nil {
+		return nil, Ring{}, fmt.Errorf("%s: %w", path, err)
+	}
+	return data, ring, nil
+}
+
+// Load reads the file, and reports whether its keys have changed. After an error, the previous keys stay in use.
+func (f *File) Load(path string) (changed bool, _ error) {
+	old := f.current().ring
+	_, ring, err := Read(path)
+	if err != nil {
+		ring = old
+	}
+	f.state.Store(&loaded{ring, err})
+	return !slices.Equal(old.IDs(), ring.IDs()), err
+}
+
+func (f *File) current() loaded {
+	if l := f.state.Load(); l != nil {
+		return *l
+	}
+	return loaded{}
+}
+
+// Err is the error of the latest Load.
+func (f *File) Err() error { return f.current().err }
+
+// IDs is Ring.IDs for the current keys.
+func (f *File) IDs() []string { return f.current().ring.IDs() }
+
+// Seal is Ring.Seal for the current keys.
+func (f *File) Seal(id string, secret, context []byte) ([]byte, error) {
+	return f.current().ring.Seal(id, secret, context)
+}
+
+// Open is Ring.Open for the current keys.
+func (f *File) Open(sealed, context []byte) ([]byte, error) {
+	return f.current().ring.Open(sealed, context)
+}
