@@ -40,6 +40,7 @@ func TestChartCommands(t *testing.T) {
 	}
 	certs = filepath.Join(certs, "broker-0")
 	write(t, filepath.Join(certs, "credentials"), "aws_access_key_id=a\naws_secret_access_key=b")
+	write(t, filepath.Join(certs, "secrets.key"), "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=")
 	for _, c := range []struct {
 		name, replicas, pod string
 		values              []string
@@ -108,6 +109,9 @@ func configureBroker(t *testing.T, pod fakePod) *pflag.FlagSet {
 	cfg, err := o.ToConfig()
 	if err == nil && !o.Insecure {
 		_, err = secure.Open(cfg.TLSDir, cfg.TLSMode)
+	}
+	if err == nil && cfg.SecretsKeyFile != "" {
+		_, err = os.Stat(cfg.SecretsKeyFile)
 	}
 	if err != nil {
 		t.Fatal(err)
