@@ -181,7 +181,8 @@ func page(w io.Writer, names []string, next string) {
 		if strings.HasSuffix(name, "/") {
 			fmt.Fprintf(w, "<BlobPrefix><Name>%s</Name></BlobPrefix>", name)
 		} else {
-			fmt.Fprintf(w, "<Blob><Name>%s</Name><Properties><ResourceType>%s</ResourceType></Properties></Blob>", name, kind)
+			fmt.Fprintf(w, "<Blob><Name>%s</Name><Properties><ResourceType>%s</ResourceType></Properties></Blob>",
+				name, kind)
 		}
 	}
 	fmt.Fprintf(w, "</Blobs><NextMarker>%s</NextMarker></EnumerationResults>", next)

@@ -23,6 +23,8 @@ func TestAzurite(t *testing.T) {
 		Options: remote.Options{Prefix: "a/b", Endpoint: proxy.Endpoint, CredentialsFile: server.CredentialsFile}}
 	s := open(t, cfg)
 	storetest.Contract(t, s)
+	want(t, s.Replace(t.Context(), "conditions", []byte("x"), ""), nil)
+	want(t, objectstore.CheckConditions(t.Context(), s, "conditions", []byte("x")), nil)
 	t.Run("two writers do not mix their blocks", func(t *testing.T) { twoWriters(t, s) })
 	t.Run("special characters", func(t *testing.T) {
 		const name = "odd/a%2Fb+c?d#e&f=<g>"

@@ -2,6 +2,7 @@ package azure
 
 import (
 	"net/http"
+	"net/url"
 	"sync"
 	"time"
 
@@ -108,7 +109,7 @@ func (s sender) Do(req *http.Request) (*http.Response, error) {
 	out.URL.RawQuery += s.sas
 	resp, err := s.transport.RoundTrip(out)
 	if err != nil {
-		return nil, err
+		return nil, &url.Error{Op: req.Method, URL: req.URL.String(), Err: err}
 	}
 	resp.Request = req
 	return resp, nil
