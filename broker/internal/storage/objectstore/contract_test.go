@@ -37,11 +37,14 @@ func TestDir(t *testing.T) {
 	})
 }
 
-func TestS3(t *testing.T) {
-	server := s3test.For(t)
+func TestSeaweedFS(t *testing.T) { testS3(t, s3test.For(t), "") }
+
+func TestMinIO(t *testing.T) { testS3(t, s3test.MinIOFor(t), s3test.MinIOKey) }
+
+func testS3(t *testing.T, server *s3test.Server, kmsKey string) {
 	proxy := server.Proxy(t, 1)
 	s, err := s3.New(s3.Config{Bucket: s3test.Bucket, Options: remote.Options{Prefix: "a/b", Endpoint: proxy.Endpoint,
-		CredentialsFile: server.CredentialsFile, Dial: remote.DialLoopback}})
+		CredentialsFile: server.CredentialsFile, KMSKey: kmsKey, Dial: remote.DialLoopback}})
 	must(t, err)
 	defer s.Close()
 	storetest.Contract(t, s)

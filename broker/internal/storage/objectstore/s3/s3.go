@@ -10,6 +10,8 @@ import (
 	"iter"
 	"net/http"
 	"net/url"
+	"os"
+	"slices"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
@@ -19,6 +21,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore/remote"
 )
+
+const defaultRegion = "us-east-1"
 
 // Config says where the objects are.
 type Config struct {
@@ -34,7 +38,28 @@ func (c *Config) Validate() error {
 		return errors.New("the bucket name must have 3 to 63 lower-case letters, digits, dots or hyphens")
 	}
 	_, err := c.endpoint()
-	return cmp.Or(c.Options.Validate(), err)
+	return cmp.Or(c.Options.Validate(), err, checkClass(c.StorageClass, c.Endpoint == ""))
+}
+
+// checkClass refuses archive classes. Servers other than Amazon S3 can have classes of their own.
+func checkClass(class string, amazon bool) error {
+	known := []string{"STANDARD", "STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR", "REDUCED_REDUNDANCY"}
+	switch {
+	case strings.EqualFold(class, "GLACIER") || strings.EqualFold(class, "DEEP_ARCHIVE"):
+		return fmt.Errorf("objects of the storage class %s cannot be read without a restore: use GLACIER_IR", class)
+	case amazon && class != "" && !slices.Contains(known, class):
+		return fmt.Errorf("the storage class must be one of %s", strings.Join(known, ", "))
+	case strings.ContainsFunc(class, func(r rune) bool { return r <= ' ' || r > '~' }):
+		return errors.New("the storage class must be printable ASCII without spaces")
+	}
+	return nil
+}
+
+// errGoogle refuses writes only, so that backups that were copied to such a bucket stay readable.
+var errGoogle = errors.New("the S3 interface of Google Cloud Storage ignores conditional writes: use gs://BUCKET/PREFIX")
+
+func isGoogle(host string) bool {
+	return strings.HasSuffix(strings.TrimSuffix(strings.ToLower(host), "."), ".googleapis.com")
 }
 
 func (c *Config) endpoint() (*url.URL, error) { return c.EndpointOr("https://s3.amazonaws.com") }
@@ -43,6 +68,9 @@ func (c *Config) endpoint() (*url.URL, error) { return c.EndpointOr("https://s3.
 type Store struct {
 	core      *minio.Core
 	transport *remote.Transport
+	identity  *identity // nil with a credentials file
+	options   remote.Options
+	google    bool
 	bucket    string
 	prefix    string // empty, or ends with a slash
 	buffers   remote.Buffers
@@ -53,8 +81,16 @@ func New(cfg Config) (*Store, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	keys := credentialsFile(cfg.CredentialsFile)
-	if _, err := keys.Retrieve(); err != nil {
+	var keys credentials.Provider = credentialsFile(cfg.CredentialsFile)
+	var id *identity
+	var err error
+	if cfg.WorkloadIdentity {
+		id, err = newIdentity(cfg, os.Getenv)
+		keys = id
+	} else {
+		_, err = keys.RetrieveWithCredContext(nil)
+	}
+	if err != nil {
 		return nil, err
 	}
 	t, err := remote.NewTransport(cfg.Options)
@@ -63,18 +99,24 @@ func New(cfg Config) (*Store, error) {
 	}
 	endpoint, _ := cfg.endpoint()
 	core, err := minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: credentials.New(keys), Secure: endpoint.Scheme == "https", Region: cmp.Or(cfg.Region, "us-east-1"),
+		Creds: credentials.New(keys), Secure: endpoint.Scheme == "https", Region: cmp.Or(cfg.Region, defaultRegion),
 		Transport: t, MaxRetries: remote.Attempts,
 	})
 	if err != nil {
 		return nil, err
 	}
 	return &Store{core: core, transport: t, bucket: cfg.Bucket, prefix: cfg.KeyPrefix(),
-		buffers: remote.NewBuffers(cfg.Options)}, nil
+		buffers: remote.NewBuffers(cfg.Options), identity: id, options: cfg.Options,
+		google: isGoogle(endpoint.Hostname())}, nil
 }
 
-// Close closes idle connections.
-func (s *Store) Close() { s.transport.CloseIdleConnections() }
+// Close ends the renewal of credentials, and closes idle connections.
+func (s *Store) Close() {
+	if s.identity != nil {
+		s.identity.close()
+	}
+	s.transport.CloseIdleConnections()
+}
 
 // wrap names the object, and translates the server's error codes.
 func wrap(name string, err error) error {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore/remote"
@@ -32,6 +33,7 @@ func (s *Store) Create(ctx context.Context, name string, body io.Reader, size in
 	}
 	body = objectstore.Exactly(body, size)
 	return s.write(ctx, name, "", func(key string, opts minio.PutObjectOptions) error {
+		opts.StorageClass = s.options.ClassFor(size)
 		if size > partBytes {
 			return s.putParts(ctx, key, body, size, opts)
 		}
@@ -54,15 +56,21 @@ func (s *Store) Replace(ctx context.Context, name string, data []byte, ifVersion
 }
 
 // write runs a conditional write. After a lost response, the retry conflicts with the first attempt. The write ID tells
-// that case from a conflict with another writer.
+// that case from a conflict with another writer. The ETag could not, because under KMS it is no hash of the content.
 func (s *Store) write(
 	ctx context.Context, name string, ifVersion objectstore.Version, send func(string, minio.PutObjectOptions) error,
 ) error {
 	if err := objectstore.CheckName(name); err != nil {
 		return err
 	}
+	if s.google {
+		return errGoogle
+	}
 	id := rand.Text()
 	opts := minio.PutObjectOptions{DisableContentSha256: true, UserMetadata: map[string]string{writeID: id}}
+	if s.options.KMSKey != "" {
+		opts.ServerSideEncryption, _ = encrypt.NewSSEKMS(s.options.KMSKey, nil) // only a context can be invalid
+	}
 	if ifVersion == "" {
 		opts.SetMatchETagExcept("*")
 	} else {
@@ -92,7 +100,8 @@ func contentMD5(data []byte) string {
 func (s *Store) putParts(
 	ctx context.Context, key string, body io.Reader, size int64, opts minio.PutObjectOptions,
 ) (err error) {
-	upload, err := s.core.NewMultipartUpload(ctx, s.bucket, key, minio.PutObjectOptions{UserMetadata: opts.UserMetadata})
+	upload, err := s.core.NewMultipartUpload(ctx, s.bucket, key, minio.PutObjectOptions{UserMetadata: opts.UserMetadata,
+		ServerSideEncryption: opts.ServerSideEncryption, StorageClass: opts.StorageClass})
 	if err != nil {
 		return err
 	}
@@ -115,7 +124,7 @@ func (s *Store) putParts(
 			return err
 		}
 	}
-	opts.UserMetadata = nil // S3 takes it only at the start
+	opts.UserMetadata, opts.ServerSideEncryption, opts.StorageClass = nil, nil, "" // S3 takes them only at the start
 	_, err = s.core.CompleteMultipartUpload(ctx, s.bucket, key, upload, parts, opts)
 	return err
 }
