@@ -6,11 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"os"
 	"strings"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore/azure"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore/gcs"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore/remote"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore/s3"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/ownership"
@@ -18,65 +21,136 @@ import (
 
 // ObjectStoreConfig names the store for tiered topics and backups. All brokers of a cluster need the same store.
 type ObjectStoreConfig struct {
-	// URL is s3://bucket/prefix or file:///directory. Empty: there is no store. The other fields are for S3.
+	// URL is s3://bucket/prefix, gs://bucket/prefix, azblob://account/container/prefix or file:///directory. Empty: there
+	// is no store. A directory takes none of the other fields.
 	URL string
-	// Endpoint is the URL of an S3-compatible server. Empty: Amazon S3.
+	// Endpoint is the URL of the service, such as an S3-compatible server. Empty: the cloud's own.
 	Endpoint string
-	// Region defaults to us-east-1.
+	// Region is for S3 only, and defaults to us-east-1.
 	Region string
-	// CredentialsFile is an AWS credentials file, and the only source of credentials. It is read for each request.
+	// CredentialsFile is the only source of credentials, and may be replaced while the broker runs. The value "auto"
+	// selects the platform's workload identity, unless the store is S3 and the working directory has a file of that name.
 	CredentialsFile string
 	// CAFile has the certificate authorities of the endpoint. Empty: those of the system.
 	CAFile string
+	// KMSKey is the KMS key, or on Azure the encryption scope, of new objects. Empty: the bucket's default.
+	KMSKey string
+	// StorageClass is the storage class, or on Azure the access tier, of large objects. Empty: the bucket's default.
+	StorageClass string
 }
+
+// autoCredentials is the CredentialsFile that selects workload identity.
+const autoCredentials = "auto"
 
 // Validate reads no files and sends no request.
 func (c ObjectStoreConfig) Validate() error {
-	if _, _, err := c.parse(); err != nil {
-		return fmt.Errorf("%w: object store: %w", ErrConfig, err)
-	}
-	return nil
+	_, err := c.parse(c.options())
+	return err
 }
 
-// parse returns a directory, a bucket or neither. Its errors do not quote the URL, which may contain a password.
-func (c ObjectStoreConfig) parse() (dir string, bucket *s3.Config, err error) {
+func (c ObjectStoreConfig) options() remote.Options {
+	o := remote.Options{Endpoint: c.Endpoint, CredentialsFile: c.CredentialsFile, CAFile: c.CAFile, KMSKey: c.KMSKey,
+		StorageClass: c.StorageClass}
+	if c.CredentialsFile == autoCredentials {
+		o.CredentialsFile, o.WorkloadIdentity = "", true
+	}
+	return o
+}
+
+// hasFileNamedAuto reports whether "auto" names a file of S3 keys. Such a command line is valid in releases without
+// workload identity, and an upgrade must not change the identity that it uses.
+func (c ObjectStoreConfig) hasFileNamedAuto() bool {
+	if c.CredentialsFile != autoCredentials || !strings.HasPrefix(strings.ToLower(c.URL), "s3:") {
+		return false
+	}
+	info, err := os.Stat(autoCredentials)
+	return err == nil && !info.IsDir()
+}
+
+// storeOpener returns a store and the function that closes it.
+type storeOpener func() (objectstore.Store, func(), error)
+
+// parse validates the configuration. Its errors do not quote the URL, which may contain a password.
+func (c ObjectStoreConfig) parse(o remote.Options) (open storeOpener, err error) {
 	u, err := url.Parse(c.URL)
+	errURL := errors.New("the URL must be s3://bucket/prefix, gs://bucket/prefix, azblob://account/container/prefix or " +
+		"file:///directory, without credentials or a query")
 	switch {
 	case err != nil || u.User != nil || strings.ContainsAny(c.URL, "?#"):
-	case u.Scheme == "s3":
-		bucket = &s3.Config{Bucket: u.Host, Region: c.Region, Options: remote.Options{Prefix: strings.Trim(u.Path, "/"),
-			Endpoint: c.Endpoint, CredentialsFile: c.CredentialsFile, CAFile: c.CAFile}}
-		return "", bucket, bucket.Validate()
+		err = errURL
+	case u.Scheme == "s3" || u.Scheme == "gs" || u.Scheme == "azblob":
+		open, err = c.parseCloud(u, o)
 	case c != ObjectStoreConfig{URL: c.URL}:
-		return "", nil, errors.New("an endpoint, region, credentials file or CA file requires an s3:// URL")
-	case c.URL == "" || u.Scheme == "file" && u.Host == "" && len(u.Path) > 1:
-		return u.Path, nil, nil
+		err = errors.New("an endpoint, region, credentials file, CA file, KMS key or storage class requires an s3://, " +
+			"gs:// or azblob:// URL")
+	case c.URL == "":
+		open = func() (objectstore.Store, func(), error) { return nil, func() {}, nil }
+	case u.Scheme == "file" && u.Host == "" && len(u.Path) > 1:
+		open = func() (objectstore.Store, func(), error) { return objectstore.NewDir(u.Path), func() {}, nil }
+	default:
+		err = errURL
 	}
-	return "", nil, errors.New("the URL must be s3://bucket/prefix or file:///directory, without credentials or a query")
+	if err != nil {
+		return nil, fmt.Errorf("%w: object store: %w", ErrConfig, err)
+	}
+	return open, nil
+}
+
+func (c ObjectStoreConfig) parseCloud(u *url.URL, o remote.Options) (storeOpener, error) {
+	o.Prefix = strings.Trim(u.Path, "/")
+	switch {
+	case u.Scheme == "s3":
+		cfg := s3.Config{Options: o, Bucket: u.Host, Region: c.Region}
+		return cloudOpener(s3.New, cfg), cfg.Validate()
+	case c.Region != "":
+		return nil, errors.New("a region requires an s3:// URL")
+	case u.Scheme == "gs":
+		cfg := gcs.Config{Options: o, Bucket: u.Host}
+		return cloudOpener(gcs.New, cfg), cfg.Validate()
+	}
+	cfg := azure.Config{Options: o, Account: u.Host}
+	cfg.Container, cfg.Prefix, _ = strings.Cut(o.Prefix, "/")
+	return cloudOpener(azure.New, cfg), cfg.Validate()
+}
+
+type cloudStore interface {
+	objectstore.Store
+	Close()
+}
+
+func cloudOpener[C any, S cloudStore](newStore func(C) (S, error), cfg C) storeOpener {
+	return func() (objectstore.Store, func(), error) {
+		store, err := newStore(cfg)
+		if err != nil {
+			return nil, nil, fmt.Errorf("object store: %w", err)
+		}
+		return store, store.Close, nil
+	}
 }
 
 // open sends no request, so that a broker starts while the store is down. The store is nil if none is configured.
 func (c ObjectStoreConfig) open(memoryLimit int64) (_ objectstore.Store, closeStore func(), _ error) {
-	dir, bucket, _ := c.parse()
-	switch err := c.Validate(); {
-	case err != nil || c.URL == "":
-		return nil, func() {}, err
-	case dir != "":
-		return objectstore.NewDir(dir), func() {}, nil
+	o := c.options()
+	if c.hasFileNamedAuto() {
+		o.CredentialsFile, o.WorkloadIdentity = autoCredentials, false
 	}
 	if memoryLimit > 0 {
-		bucket.Uploads = int(min(max(memoryLimit/(512<<20), 1), 4))
+		o.Uploads = int(min(max(memoryLimit/(512<<20), 1), 4))
 	}
-	store, err := s3.New(*bucket)
+	open, err := c.parse(o)
 	if err != nil {
-		return nil, nil, fmt.Errorf("object store: %w", err)
+		return nil, func() {}, err
 	}
-	return store, store.Close, nil
+	return open()
 }
 
 func (b *Broker) openBucket(context.Context) error {
 	if b.bucket = b.cfg.Seams.ObjectStore; b.bucket != nil {
 		return nil
+	}
+	if b.cfg.ObjectStore.hasFileNamedAuto() {
+		b.log.Warn("the object store's credentials come from the file named auto: name it as ./auto, " +
+			"or remove it to use workload identity")
 	}
 	store, closeStore, err := b.cfg.ObjectStore.open(b.cfg.Memory.LimitBytes)
 	if err == nil {

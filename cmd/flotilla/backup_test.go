@@ -61,6 +61,22 @@ func TestBackupCommands(t *testing.T) {
 	run(false, first.ClusterID+"/", "backup verify latest "+store)
 }
 
+func TestCredentialsFileNamedAuto(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	t.Setenv("AWS_WEB_IDENTITY_TOKEN_FILE", "")
+	t.Setenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "")
+	t.Setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", "")
+	for _, want := range []string{"workload identity", "must set aws_access_key_id"} {
+		got := runCLI(t, "", "backup", "list", "--object-store", "s3://bucket", "--object-store-credentials", "auto",
+			"--object-store-endpoint", "http://127.0.0.1:1")
+		if !strings.Contains(got.stderr, want) {
+			t.Errorf("want %q: %+v", want, got)
+		}
+		write(t, "auto", "no keys")
+	}
+}
+
 func TestInvalidObjectStoreRevealsNoSecret(t *testing.T) {
 	const endpoint = " --object-store-endpoint http://127.0.0.1:1"
 	for args, want := range map[string]string{
@@ -70,6 +86,10 @@ func TestInvalidObjectStoreRevealsNoSecret(t *testing.T) {
 		"s3://bucket/a/../b" + endpoint:                             "prefix",
 		"s3://bucket" + endpoint:                                    "requires a credentials file",
 		"s3://bucket --object-store-credentials hunter2" + endpoint: "no such file",
+		"gs://bucket" + endpoint:                                    "requires a credentials file",
+		"gs://bucket --object-store-region r" + endpoint:            "requires an s3://",
+		"azblob://account/container?sig=hunter2" + endpoint:         "without credentials",
+		"file:///directory --object-store-kms-key k":                "requires an s3://",
 		"file://relative/path":                                      "file:///directory",
 		"file:///directory" + endpoint:                              "requires an s3://",
 

@@ -68,6 +68,11 @@ func TestChartCommands(t *testing.T) {
 		{"restore", "3", "flotilla-0", []string{"objectStore.url=s3://bucket/a,objectStore.endpoint=https://127.0.0.1:1",
 			"objectStore.existingSecret=keys,objectStore.caSecret=ca,backup.every=6h,backup.restoreFrom=latest"},
 			map[string]string{"object-store": "s3://bucket/a", "backup-every": "6h0m0s", "restore-from": "latest"}},
+		{"workload identity", "3", "flotilla-0", []string{"objectStore.url=gs://bucket/a,objectStore.workloadIdentity=true",
+			"objectStore.endpoint=https://127.0.0.1:1,objectStore.caSecret=ca,objectStore.storageClass=NEARLINE",
+			"objectStore.kmsKey=projects/p/locations/l/keyRings/r/cryptoKeys/k"},
+			map[string]string{"object-store-credentials": "auto", "object-store-storage-class": "NEARLINE",
+				"object-store-kms-key": "projects/p/locations/l/keyRings/r/cryptoKeys/k"}},
 		{"node ports", "3", "flotilla-1", []string{chartExternal, "external.type=NodePort,rack.source=pod",
 			"tls.existingSecret=own,gossip.existingSecret=own,spread.nodes=preferred,secretsKey.existingSecret=own"},
 			map[string]string{"rack": "pod-zone", "advertise-grpc-addr": "b1.example.com:31101",
@@ -149,6 +154,17 @@ func TestChartDefaults(t *testing.T) {
 				"allowPrivilegeEscalation": "false", "capabilities drop": "[ALL]"})
 		}
 	}
+}
+
+func TestChartWorkloadIdentity(t *testing.T) {
+	chart := renderChart(t, "objectStore.url=azblob://account/container,objectStore.workloadIdentity=true",
+		`serviceAccount.annotations.azure\.workload\.identity/client-id=id`, `podLabels.azure\.workload\.identity/use=yes`)
+	chart.expect(t, map[string]string{
+		"ServiceAccount/flotilla metadata annotations azure.workload.identity/client-id": "id",
+		chartBrokers + " spec template metadata labels azure.workload.identity/use":      "yes",
+		chartBrokers + " spec template spec serviceAccountName":                          "flotilla",
+		chartHook + " spec template spec serviceAccountName":                             "",
+	})
 }
 
 func TestChartScaling(t *testing.T) {

@@ -15,12 +15,18 @@ import (
 // RegisterObjectStore adds the flags that name an object store. ifEmpty describes the default.
 func RegisterObjectStore(fs *pflag.FlagSet, c *broker.ObjectStoreConfig, ifEmpty string) {
 	fs.StringVar(&c.URL, "object-store", "",
-		"store for tiered topics and backups, s3://bucket/prefix or file:///directory; empty: "+ifEmpty)
-	fs.StringVar(&c.Endpoint, "object-store-endpoint", "", "URL of an S3-compatible server; empty: Amazon S3")
-	fs.StringVar(&c.Region, "object-store-region", "", "region of the bucket; empty: us-east-1")
+		"store for tiered topics and backups: s3://bucket/prefix, gs://bucket/prefix, azblob://account/container/prefix "+
+			"or file:///directory; empty: "+ifEmpty)
+	fs.StringVar(&c.Endpoint, "object-store-endpoint", "",
+		"URL of the store's service, such as an S3-compatible server; empty: the cloud's own")
+	fs.StringVar(&c.Region, "object-store-region", "", "region of an S3 bucket; empty: us-east-1")
 	fs.StringVar(&c.CredentialsFile, "object-store-credentials", "",
-		"file with aws_access_key_id and aws_secret_access_key; required for S3")
-	fs.StringVar(&c.CAFile, "object-store-ca", "", "CA certificates of the S3 endpoint; empty: those of the system")
+		"file with the store's credentials, or auto for the platform's workload identity; required except for file://")
+	fs.StringVar(&c.CAFile, "object-store-ca", "", "CA certificates of the store's endpoint; empty: those of the system")
+	fs.StringVar(&c.KMSKey, "object-store-kms-key", "",
+		"KMS key, or Azure encryption scope, for new objects; empty: the bucket's default encryption")
+	fs.StringVar(&c.StorageClass, "object-store-storage-class", "",
+		"storage class, or Azure access tier, of new objects of 128 KiB or more; empty: the bucket's default")
 }
 
 // devObjectStore defaults to a directory inside dir.

@@ -22,15 +22,27 @@ storage:
 
 # For tiered topics and backups. See docs/operating/object-store.md.
 objectStore:
-  # s3://bucket/prefix. Empty: none.
+  # s3://bucket/prefix, gs://bucket/prefix or azblob://account/container/prefix. Empty: none.
   url: ""
-  # Empty: Amazon S3.
+  # Empty: the cloud's own service.
   endpoint: ""
+  # For S3 only.
   region: ""
-  # A secret whose key "credentials" holds an AWS credentials file. Required for S3.
+  # Use the identity of the brokers' service account. See serviceAccount.annotations.
+  workloadIdentity: false
+  # A secret whose key "credentials" holds a credentials file. A cloud's store needs this or workloadIdentity.
   existingSecret: ""
+  # A KMS key, or on Azure an encryption scope. Empty: the bucket's default encryption.
+  kmsKey: ""
+  # The storage class of large objects, or on Azure their access tier. Empty: the bucket's default.
+  storageClass: ""
   # A secret with the endpoint's ca.crt. Empty: public certificate authorities.
   caSecret: ""
+
+serviceAccount:
+  # For workload identity: eks.amazonaws.com/role-arn, iam.gke.io/gcp-service-account or
+  # azure.workload.identity/client-id. AKS also needs azure.workload.identity/use: "true" in podLabels.
+  annotations: {}
 
 backup:
   # The interval between backups, such as 6h. Empty: no schedule.

@@ -160,7 +160,7 @@ spec:
             - {name: tls, mountPath: /etc/flotilla/tls, readOnly: true}
             - {name: admin, mountPath: /etc/flotilla/admin, readOnly: true}
             {{- end }}
-            {{- if (.Values.objectStore).existingSecret }}
+            {{- if or (.Values.objectStore).existingSecret (.Values.objectStore).caSecret }}
             - {name: object-store, mountPath: /etc/flotilla/object-store, readOnly: true}
             {{- end }}
             {{- if (.Values.secretsKey).existingSecret }}
@@ -198,15 +198,17 @@ spec:
                   items: [{key: gossip.key, path: gossip.key}]
         {{- include "flotilla.adminVolume" (list . false) | nindent 8 }}
         {{- end }}
-        {{- with (.Values.objectStore).existingSecret }}
+        {{- if or (.Values.objectStore).existingSecret (.Values.objectStore).caSecret }}
         - name: object-store
           projected:
             defaultMode: 288 # 0440
             sources:
+              {{- with .Values.objectStore.existingSecret }}
               - secret:
                   name: {{ quote . }}
                   items: [{key: credentials, path: credentials}]
-              {{- with $.Values.objectStore.caSecret }}
+              {{- end }}
+              {{- with .Values.objectStore.caSecret }}
               - secret:
                   name: {{ quote . }}
                   items: [{key: ca.crt, path: ca.crt}]
