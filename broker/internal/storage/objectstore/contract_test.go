@@ -1,11 +1,14 @@
 package objectstore_test
 
 import (
+	"bytes"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 
@@ -50,16 +53,33 @@ func testS3(t *testing.T, server *s3test.Server, kmsKey string) {
 	storetest.Contract(t, s)
 
 	ctx, c := t.Context(), server.Client
-	id, err := c.NewMultipartUpload(ctx, s3test.Bucket, "a/b/crashed", minio.PutObjectOptions{})
-	must(t, err)
-	_, err = c.PutObjectPart(ctx, s3test.Bucket, "a/b/crashed", id, 1, strings.NewReader("x"), 1,
-		minio.PutObjectPartOptions{})
-	must(t, err)
+	for _, key := range []string{"a/b/crashed", "a/bystander"} {
+		id, err := c.NewMultipartUpload(ctx, s3test.Bucket, key, minio.PutObjectOptions{})
+		must(t, err)
+		_, err = c.PutObjectPart(ctx, s3test.Bucket, key, id, 1, strings.NewReader("x"), 1, minio.PutObjectPartOptions{})
+		must(t, err)
+	}
 	storetest.AbortsOneUpload(t, s, func() int {
 		page, err := c.ListMultipartUploads(ctx, s3test.Bucket, "", "", "", "", 100)
 		must(t, err)
-		return len(page.Uploads)
+		return len(page.Uploads) - 1 // the upload outside the prefix must stay
 	})
+	must(t, s.AbortUploads(ctx, "", time.Now().Add(time.Hour)))
+	if page, err := c.ListMultipartUploads(ctx, s3test.Bucket, "", "", "", "", 100); len(page.Uploads) != 1 {
+		t.Errorf("the upload outside the prefix is gone: %v", err)
+	}
+	if got, err := s.Versioning(ctx); err != nil || got != (objectstore.Versioning{Known: true}) {
+		t.Errorf("versioning: %+v, %v", got, err)
+	}
+	for _, size := range []int64{1, remote.PartBytes + 1} {
+		name := fmt.Sprint("encrypted/", size)
+		must(t, s.Create(ctx, name, bytes.NewReader(make([]byte, size)), size))
+		o, err := c.StatObject(ctx, s3test.Bucket, "a/b/"+name, minio.StatObjectOptions{})
+		key := o.Metadata.Get("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id")
+		if err != nil || strings.TrimPrefix(key, "arn:aws:kms:") != kmsKey {
+			t.Errorf("%s has the key %q: %v", name, key, err)
+		}
+	}
 	storetest.UnderFaults(t, s, proxy.Injector)
 }
 

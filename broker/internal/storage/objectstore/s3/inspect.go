@@ -1,11 +1,15 @@
 package s3
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
+	"slices"
+	"strings"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/lifecycle"
 
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 )
@@ -21,7 +25,21 @@ func (s *Store) Versioning(ctx context.Context) (objectstore.Versioning, error) 
 	case err != nil:
 		return objectstore.Versioning{}, err
 	}
-	return objectstore.Versioning{Known: true, Versions: config.Enabled()}, nil
+	return objectstore.Versioning{Known: true, Versions: config.Enabled(),
+		VersionsExpire: config.Enabled() && s.versionsExpire(ctx)}, nil
+}
+
+// versionsExpire reports whether a lifecycle rule deletes old versions of all objects under the prefix. Rules that
+// cannot be read count as none.
+func (s *Store) versionsExpire(ctx context.Context) bool {
+	config, err := s.core.GetBucketLifecycle(ctx, s.bucket)
+	return err == nil && slices.ContainsFunc(config.Rules, func(rule lifecycle.Rule) bool {
+		f := rule.RuleFilter
+		selective := !f.Tag.IsEmpty() || len(f.And.Tags) > 0 ||
+			max(f.ObjectSizeLessThan, f.ObjectSizeGreaterThan, f.And.ObjectSizeLessThan, f.And.ObjectSizeGreaterThan) > 0
+		covers := !selective && strings.HasPrefix(s.prefix, cmp.Or(rule.Prefix, f.Prefix, f.And.Prefix))
+		return rule.Status == "Enabled" && covers && rule.NoncurrentVersionExpiration.NoncurrentDays > 0
+	})
 }
 
 // Permissions implements objectstore.Permissioner.
@@ -45,7 +63,7 @@ func (s *Store) Permissions(op objectstore.Operation) []string {
 	case objectstore.OpAbortUploads:
 		actions = []string{"s3:ListBucketMultipartUploads", "s3:ListMultipartUploadParts", "s3:AbortMultipartUpload"}
 	case objectstore.OpVersioning:
-		actions = []string{"s3:GetBucketVersioning"}
+		actions = []string{"s3:GetBucketVersioning", "s3:GetLifecycleConfiguration"}
 	}
 	if s.options.KMSKey == "" {
 		return actions

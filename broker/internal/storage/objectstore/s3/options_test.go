@@ -47,7 +47,7 @@ func TestKeyAndClassAreSentWhereS3TakesThem(t *testing.T) {
 	expect(create(partBytes+1), "POST aws:kms key STANDARD_IA", "PUT", "PUT", "POST *")
 	_, version, err := s.Load(t.Context(), "x")
 	expect(err, "GET")
-	expect(s.Replace(t.Context(), "x", make([]byte, remote.ClassBytesMin), version), `PUT aws:kms key "no-md5"`)
+	expect(s.Replace(t.Context(), "x", make([]byte, remote.ClassBytesMin), version), "HEAD", `PUT aws:kms key "no-md5"`)
 
 	if got := s.Permissions(objectstore.OpGet); !slices.Equal(got, []string{"s3:GetObject", "kms:Decrypt"}) {
 		t.Errorf("permissions to read: %v", got)
@@ -105,6 +105,28 @@ func TestVersioning(t *testing.T) {
 		})
 		if got, err := s.Versioning(t.Context()); got != c.want || (err != nil) != (c.code == 404) {
 			t.Errorf("%+v: %+v, %v", c, got, err)
+		}
+	}
+}
+
+func TestLifecycleRuleMustCoverThePrefix(t *testing.T) {
+	for rule, want := range map[string]bool{
+		"<Status>Enabled</Status>": true, "<Status>Disabled</Status>": false,
+		"<Status>Enabled</Status><Filter><Prefix>a/</Prefix></Filter>":                              true,
+		"<Status>Enabled</Status><Filter><Prefix>a/b/c</Prefix></Filter>":                           false,
+		"<Status>Enabled</Status><Filter><ObjectSizeGreaterThan>9</ObjectSizeGreaterThan></Filter>": false,
+	} {
+		s, _ := serve(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Query().Has("versioning") {
+				fmt.Fprint(w, "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+				return
+			}
+			fmt.Fprintf(w, "<LifecycleConfiguration><Rule>%s<NoncurrentVersionExpiration><NoncurrentDays>7</NoncurrentDays>"+
+				"</NoncurrentVersionExpiration></Rule></LifecycleConfiguration>", rule)
+		})
+		s.prefix = "a/b/"
+		if got, err := s.Versioning(t.Context()); err != nil || got.VersionsExpire != want {
+			t.Errorf("%s: %+v, %v", rule, got, err)
 		}
 	}
 }

@@ -70,6 +70,7 @@ type Store struct {
 	transport *remote.Transport
 	identity  *identity // nil with a credentials file
 	options   remote.Options
+	amazon    bool
 	google    bool
 	bucket    string
 	prefix    string // empty, or ends with a slash
@@ -107,7 +108,7 @@ func New(cfg Config) (*Store, error) {
 	}
 	return &Store{core: core, transport: t, bucket: cfg.Bucket, prefix: cfg.KeyPrefix(),
 		buffers: remote.NewBuffers(cfg.Options), identity: id, options: cfg.Options,
-		google: isGoogle(endpoint.Hostname())}, nil
+		amazon: s3utils.IsAmazonEndpoint(*endpoint), google: isGoogle(endpoint.Hostname())}, nil
 }
 
 // Close ends the renewal of credentials, and closes idle connections.

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -47,6 +48,11 @@ func (s *Store) Replace(ctx context.Context, name string, data []byte, ifVersion
 		return err
 	}
 	err := s.write(ctx, name, ifVersion, func(key string, opts minio.PutObjectOptions) error {
+		if ifVersion != "" && !s.amazon { // some releases of MinIO ignore If-Match for a missing object
+			if _, err := s.core.StatObject(ctx, s.bucket, key, minio.StatObjectOptions{}); err != nil {
+				return err
+			}
+		}
 		return s.put(ctx, key, data, opts)
 	})
 	if errors.Is(err, objectstore.ErrNotFound) {
@@ -131,21 +137,38 @@ func (s *Store) putParts(
 
 // AbortUploads implements objectstore.Aborter.
 func (s *Store) AbortUploads(ctx context.Context, prefix string, before time.Time) error {
+	prefix = s.prefix + prefix
+	found, err := s.abortListed(ctx, prefix, prefix, before)
+	if found || err != nil || s.amazon {
+		return err
+	}
+	// MinIO lists the uploads of one key or of the whole bucket, but not those under a prefix.
+	found, err = s.abortListed(ctx, "", prefix, before)
+	if !found && errors.Is(err, objectstore.ErrDenied) { // the credentials are limited to the prefix
+		return nil
+	}
+	return err
+}
+
+// abortListed lists the uploads under the key prefix listed, and reports whether any is under the key prefix own.
+func (s *Store) abortListed(ctx context.Context, listed, own string, before time.Time) (found bool, err error) {
 	page := minio.ListMultipartUploadsResult{IsTruncated: true}
 	for page.IsTruncated {
-		var err error
-		page, err = s.core.ListMultipartUploads(ctx, s.bucket, s.prefix+prefix, page.NextKeyMarker,
-			page.NextUploadIDMarker, "", 1000)
+		page, err = s.core.ListMultipartUploads(ctx, s.bucket, listed, page.NextKeyMarker, page.NextUploadIDMarker, "", 1000)
 		if err != nil {
-			return wrap(prefix, err)
+			return found, wrap("listing the uploads under "+own, err)
 		}
 		for _, upload := range page.Uploads {
+			if !strings.HasPrefix(upload.Key, own) {
+				continue
+			}
+			found = true
 			if err := s.abortIfOld(ctx, upload, before); minio.ToErrorResponse(err).Code != minio.NoSuchUpload && err != nil {
-				return wrap(upload.Key, err)
+				return found, wrap(upload.Key, err)
 			}
 		}
 	}
-	return nil
+	return found, nil
 }
 
 func (s *Store) abortIfOld(ctx context.Context, upload minio.ObjectMultipartInfo, before time.Time) error {
