@@ -278,10 +278,12 @@ test-console: build ## Test the web console in Chromium, if installed
 test-monitoring: build ## Test the alerts and the dashboard with a real Prometheus that watches a cluster (needs prometheus and promtool)
 	FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 10m -v ./scripts/deploy/monitoring
 
-test-object-store: build ## Test against SeaweedFS behind a fault-injecting proxy (installs it, and the Kafka clients, if missing)
+test-object-store: build ## Test against SeaweedFS, MinIO and emulators of Azure and Google behind a fault-injecting proxy (installs what is missing)
 	./scripts/conformance/kafka/setup
-	FLOTILLA_SEAWEEDFS=$$(./scripts/verify/seaweedfs) && export FLOTILLA_SEAWEEDFS && \
-		$(GO) test -count=1 ./broker/internal/storage/objectstore/... && \
+	FLOTILLA_SEAWEEDFS=$$(./scripts/verify/seaweedfs) && FLOTILLA_MINIO=$$(./scripts/verify/minio) && \
+		FLOTILLA_AZURITE=$$(./scripts/verify/azurite) && FLOTILLA_FAKE_GCS=$$(./scripts/verify/fake-gcs-server) && \
+		export FLOTILLA_SEAWEEDFS FLOTILLA_MINIO FLOTILLA_AZURITE FLOTILLA_FAKE_GCS && \
+		FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 20m ./broker/internal/storage/objectstore/... && \
 		FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) -C scripts/conformance/kafka test -count=1 -v -run '^TestTieredReplay$$' .
 
 MIRROR_JARS = $${CONFORMANCE_CACHE:-$${XDG_CACHE_HOME:-$$HOME/.cache}/flotilla/conformance}

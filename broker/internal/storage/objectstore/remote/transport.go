@@ -33,7 +33,8 @@ func NewTransport(o Options) (*Transport, error) {
 		if err != nil {
 			return nil, err
 		}
-		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(pem) {
+		config.RootCAs = x509.NewCertPool()
+		if !config.RootCAs.AppendCertsFromPEM(pem) {
 			return nil, fmt.Errorf("%s contains no PEM certificate", o.CAFile)
 		}
 	}
@@ -72,7 +73,8 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancelCause(req.Context())
 	timer := time.AfterFunc(t.timeout, func() { cancel(ErrStalled) })
 	defer timer.Stop()
-	if req = req.WithContext(ctx); req.Body != nil {
+	req = req.WithContext(ctx)
+	if req.Body != nil {
 		body := &requestBody{ReadCloser: req.Body, progress: func() { timer.Reset(t.timeout) }}
 		defer body.detach()
 		req.Body = body

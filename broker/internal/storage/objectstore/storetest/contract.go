@@ -139,7 +139,8 @@ func oneWriterWins(t *testing.T, s objectstore.Store) {
 		}
 		wg.Wait()
 		data, next, err := s.Load(t.Context(), "owner")
-		if version = next; err != nil || !bytes.Equal(data, []byte{round, byte(winner.Load())}) {
+		version = next
+		if err != nil || !bytes.Equal(data, []byte{round, byte(winner.Load())}) {
 			t.Fatalf("round %d: writer %d won, and the object is %v, %v", round, winner.Load(), data, err)
 		}
 	}
@@ -170,7 +171,8 @@ func UnderFaults(t *testing.T, s objectstore.Store, in *objectstore.Injector) {
 	failures := 0
 	retry := func(try func(first bool) error) {
 		for err := try(true); err != nil; err = try(false) {
-			if failures++; failures > 200 || errors.Is(err, objectstore.ErrNotFound) || errors.Is(err, objectstore.ErrConflict) {
+			failures++
+			if failures > 200 || errors.Is(err, objectstore.ErrNotFound) || errors.Is(err, objectstore.ErrConflict) {
 				t.Fatal(err)
 			}
 		}
