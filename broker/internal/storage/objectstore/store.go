@@ -15,6 +15,8 @@ var (
 	ErrConflict = errors.New("the object exists or has changed")
 	// ErrDenied means that the service has refused the credentials or the operation, with status 401 or 403.
 	ErrDenied = errors.New("access denied")
+	// ErrNoIdentity means that the platform has issued no credentials, so that no request was sent to the store.
+	ErrNoIdentity = errors.New("no credentials from workload identity")
 )
 
 // Version identifies the content of an object, for Replace.

@@ -72,6 +72,9 @@ func causeOf(err error) Cause {
 	if errors.Is(err, objectstore.ErrUnconditional) || errors.Is(err, errWrongAnswer) {
 		return Incompatible
 	}
+	if errors.Is(err, objectstore.ErrNoIdentity) {
+		return BadIdentity
+	}
 	denied := errors.Is(err, objectstore.ErrDenied)
 	if !denied && isUnanswered(err) {
 		return Unreachable

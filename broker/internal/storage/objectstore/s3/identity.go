@@ -13,12 +13,13 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore/remote"
 )
 
 // identity is a credentials.Provider for the platform's workload identity. minio-go's own provider drops valid
-// credentials when a renewal fails, falls back to IMDSv1, sends a pod's token to any host, and accepts an answer without
-// keys, with which requests go out unsigned.
+// credentials when a renewal fails, falls back to IMDSv1, sends a pod's token to any host, and accepts an answer
+// without keys, with which requests go out unsigned.
 type identity struct {
 	renewal   *remote.Renewal[credentials.Value]
 	transport *remote.Transport
@@ -28,7 +29,7 @@ type identity struct {
 func newIdentity(cfg Config, getenv func(string) string) (*identity, error) {
 	from, err := chooseSource(getenv, cfg.Region)
 	if err != nil {
-		return nil, fmt.Errorf("workload identity: %w", err)
+		return nil, fmt.Errorf("%w: %w", objectstore.ErrNoIdentity, err)
 	}
 	cfg.CAFile = "" // it is the CA of the store's endpoint
 	transport, err := remote.NewTransport(cfg.Options)
@@ -60,7 +61,7 @@ func (id *identity) RetrieveWithCredContext(*credentials.CredContext) (credentia
 func (id *identity) Retrieve() (credentials.Value, error) {
 	value, err := id.renewal.Get(context.Background())
 	if err != nil {
-		return value, fmt.Errorf("workload identity: %w", err)
+		return value, fmt.Errorf("%w: %w", objectstore.ErrNoIdentity, err)
 	}
 	return value, nil
 }

@@ -3,6 +3,7 @@ package s3
 import (
 	"encoding/json"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore/remote"
 )
 
@@ -135,6 +137,9 @@ func TestFailedIdentitySendsNothingToTheStore(t *testing.T) {
 				_, _ = io.WriteString(w, answer.body)
 			})
 			sent, err := loadWithIdentity(t)
+			if !errors.Is(err, objectstore.ErrNoIdentity) {
+				t.Errorf("%s: %v", name, err)
+			}
 			if text := fmt.Sprint(err); sent != "" || !strings.Contains(text, want) || strings.Contains(text, "hunter2") {
 				t.Errorf("%s: want %q: sent %q, %v", name, want, sent, err)
 			}

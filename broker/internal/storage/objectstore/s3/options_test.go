@@ -27,7 +27,8 @@ func TestKeyAndClassAreSentWhereS3TakesThem(t *testing.T) {
 		w.Header().Set("ETag", `"no-md5"`)
 		if r.Method == http.MethodPost {
 			root := map[bool]string{true: "Initiate", false: "Complete"}[r.URL.Query().Has("uploads")]
-			fmt.Fprintf(w, "<%sMultipartUploadResult><Bucket>b</Bucket><UploadId>1</UploadId></%[1]sMultipartUploadResult>", root)
+			fmt.Fprintf(w, "<%sMultipartUploadResult><Bucket>b</Bucket><UploadId>1</UploadId></%[1]sMultipartUploadResult>",
+				root)
 		}
 	})
 	s.options.KMSKey, s.options.StorageClass = "key", "STANDARD_IA"

@@ -56,7 +56,8 @@ func checkClass(class string, amazon bool) error {
 }
 
 // errGoogle refuses writes only, so that backups that were copied to such a bucket stay readable.
-var errGoogle = errors.New("the S3 interface of Google Cloud Storage ignores conditional writes: use gs://BUCKET/PREFIX")
+var errGoogle = errors.New("the S3 interface of Google Cloud Storage ignores conditional writes: " +
+	"use gs://BUCKET/PREFIX")
 
 func isGoogle(host string) bool {
 	return strings.HasSuffix(strings.TrimSuffix(strings.ToLower(host), "."), ".googleapis.com")
@@ -132,7 +133,9 @@ func wrap(name string, err error) error {
 	case response.StatusCode == http.StatusRequestedRangeNotSatisfiable:
 		err = io.ErrUnexpectedEOF
 	case response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden:
-		err = fmt.Errorf("%w: %w", objectstore.ErrDenied, err)
+		err = fmt.Errorf("%w: %s: %w", objectstore.ErrDenied, response.Code, err)
+	case response.Code != "":
+		err = fmt.Errorf("%s: %w", response.Code, err)
 	}
 	return fmt.Errorf("%s: %w", name, err)
 }
