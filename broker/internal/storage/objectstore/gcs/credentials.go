@@ -114,8 +114,6 @@ func (s *source) fetch(ctx context.Context, file []byte) (*oauth2.Token, error) 
 	token, err := s.fetchThrough(ctx, exchange, file)
 	if err != nil && exchange.refused {
 		err = fmt.Errorf("%w: %w", objectstore.ErrDenied, err)
-	} else if err != nil && ctx.Err() != nil { // the library does not wrap errors
-		err = ctx.Err()
 	}
 	return token, err
 }

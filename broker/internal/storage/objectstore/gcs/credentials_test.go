@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+	"golang.org/x/time/rate"
 
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore/gcs/gcstest"
@@ -34,7 +35,6 @@ type identity struct {
 	url   string
 	file  string
 	store *Store
-	ahead time.Duration // of the store's clock
 }
 
 // newIdentity points both environment variables of workload identity at the mock.
@@ -59,13 +59,21 @@ func newIdentity(t *testing.T) *identity {
 func (m *identity) open(o remote.Options) {
 	o.Endpoint = m.url
 	m.store = open(m.t, o)
-	m.store.tokens.now = func() time.Time { return time.Now().Add(m.ahead) }
+	m.store.tokens.reread.SetLimit(rate.Inf)
 }
 
+// uses waits until requests carry a token. None of them may fail meanwhile.
 func (m *identity) uses(token string) {
 	m.t.Helper()
-	if got, _, err := m.store.Load(m.t.Context(), "x"); string(got) != token {
-		m.t.Fatalf("got token %q, %v, want %q", got, err, token)
+	poll := time.NewTicker(10 * time.Millisecond)
+	defer poll.Stop()
+	for deadline := time.Now().Add(time.Minute); ; <-poll.C {
+		got, _, err := m.store.Load(m.t.Context(), "x")
+		if string(got) == token {
+			return
+		} else if err != nil || time.Now().After(deadline) {
+			m.t.Fatalf("got token %q, %v, want %q", got, err, token)
+		}
 	}
 }
 
@@ -76,7 +84,7 @@ func writeFile(t *testing.T, path, text string) {
 func TestServiceAccountKeyIsReread(t *testing.T) {
 	m := newIdentity(t)
 	var public atomic.Pointer[rsa.PublicKey]
-	m.HandleFunc("/computeMetadata/", func(http.ResponseWriter, *http.Request) { t.Error("asked for an ambient identity") })
+	m.HandleFunc("/computeMetadata/", func(http.ResponseWriter, *http.Request) { t.Error("asked the metadata server") })
 	m.HandleFunc("POST /token", func(w http.ResponseWriter, r *http.Request) {
 		var claims struct{ Iss, Scope string }
 		signed, err := jose.ParseSigned(r.FormValue("assertion"), []jose.SignatureAlgorithm{jose.RS256})
@@ -94,55 +102,50 @@ func TestServiceAccountKeyIsReread(t *testing.T) {
 	m.open(remote.Options{CredentialsFile: m.file})
 	m.uses("first")
 	gcstest.WriteKey(t, m.file, "second", m.url+"/token")
-	m.ahead += rereadEvery
 	m.uses("second")
-
 	writeFile(t, m.file, "hunter2")
-	m.ahead += rereadEvery
 	m.uses("second")
-	m.ahead += time.Hour
-	_, _, err := m.store.Load(t.Context(), "x")
+	_, err := New(Config{Bucket: "bucket", Options: remote.Options{CredentialsFile: m.file, Dial: remote.DialLoopback}})
 	want(t, err, errCredentials)
+
 	gcstest.WriteKey(t, m.file, "disabled", m.url+"/token")
+	m.open(remote.Options{CredentialsFile: m.file})
 	_, _, err = m.store.Load(t.Context(), "x")
 	want(t, err, objectstore.ErrDenied)
 }
 
 func TestMetadataTokenIsRenewed(t *testing.T) {
 	m := newIdentity(t)
-	var next atomic.Value
 	var requests atomic.Int32
 	m.HandleFunc("GET "+metadataTokenPath, func(w http.ResponseWriter, r *http.Request) {
-		if requests.Add(1) == 1 {
+		if r.Header.Get("Metadata-Flavor") != "Google" {
+			t.Error("the request lacks its header")
+		}
+		switch requests.Add(1) {
+		case 1:
 			issue(w, "revoked")
-		} else if token := next.Load().(string); token != "" && r.Header.Get("Metadata-Flavor") == "Google" {
-			issue(w, token)
-		} else {
-			w.WriteHeader(http.StatusNotFound)
+		case 2:
+			_, _ = io.WriteString(w, `{"access_token":"brief","expires_in":12}`)
+		default:
+			issue(w, "renewed")
 		}
 	})
 	m.open(remote.Options{WorkloadIdentity: true})
 	if requests.Load() != 0 {
 		t.Error("New sent a request")
 	}
-	next.Store("first")
-	m.uses("first")
-	next.Store("")
-	m.ahead = 30 * time.Minute
-	m.uses("first")
-	if n := requests.Load(); n != 2 {
-		t.Errorf("%d requests for two tokens", n)
+	m.uses("renewed")
+	m.uses("renewed")
+	if n := requests.Load(); n != 3 {
+		t.Errorf("%d requests for three tokens", n)
 	}
-	m.ahead = time.Hour - renewBefore
-	m.uses("first") // the renewal fails
-	next.Store("second")
-	m.ahead += renewEvery
-	m.uses("second")
+}
 
-	next.Store("")
-	m.ahead = 2 * time.Hour
+func TestMissingServiceAccountIsNotAMissingObject(t *testing.T) {
+	m := newIdentity(t)
+	m.open(remote.Options{WorkloadIdentity: true})
 	if _, _, err := m.store.Load(t.Context(), "x"); err == nil || errors.Is(err, objectstore.ErrNotFound) {
-		t.Errorf("without a service account: %v", err)
+		t.Error(err)
 	}
 }
 
@@ -164,7 +167,7 @@ func TestWorkloadIdentityFederation(t *testing.T) {
 	m.open(remote.Options{WorkloadIdentity: true})
 	m.uses("pool:first")
 	writeFile(t, subject, "second")
-	m.ahead = time.Hour - renewBefore
+	m.store.tokens.renewal.RenewEarly()
 	m.uses("pool:second")
 
 	writeFile(t, m.file, account+`,"service_account_impersonation_url":"`+m.url+`/impersonate"}`)
@@ -172,7 +175,7 @@ func TestWorkloadIdentityFederation(t *testing.T) {
 	m.uses("as Bearer pool:second")
 }
 
-func TestTokenRequestEndsWithItsContext(t *testing.T) {
+func TestRequestDoesNotWaitForATokenBeyondItsContext(t *testing.T) {
 	m := newIdentity(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

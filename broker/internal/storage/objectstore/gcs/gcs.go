@@ -5,16 +5,12 @@
 package gcs
 
 import (
-	"context"
 	"errors"
-	"fmt"
-	"net/http"
 	"net/url"
 	"regexp"
 	"slices"
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore/remote"
 )
 
@@ -94,58 +90,17 @@ func New(cfg Config) (*Store, error) {
 	return &Store{
 		options: cfg.Options, endpoint: endpoint.String(), bucketPath: "/storage/v1/b/" + cfg.Bucket,
 		prefix: cfg.KeyPrefix(), transport: transport, tokenTransport: tokenTransport,
-		tokens:  &tokens{source: source, now: time.Now, renewing: make(chan struct{}, 1)},
-		buffers: remote.NewBuffers(cfg.Options), after: time.After,
+		tokens: newTokens(source), buffers: remote.NewBuffers(cfg.Options), after: time.After,
 	}, nil
 }
 
-// Close closes idle connections.
+// Close ends the renewal of the access token, and closes idle connections.
 func (s *Store) Close() {
+	s.tokens.renewal.Close()
 	s.transport.CloseIdleConnections()
 	s.tokenTransport.CloseIdleConnections()
 }
 
 func (s *Store) objectPath(name string) string {
 	return s.bucketPath + "/o/" + url.QueryEscape(s.prefix+name) // names have no spaces, which would become plus signs
-}
-
-// Versioning implements objectstore.Inspector.
-func (s *Store) Versioning(ctx context.Context) (objectstore.Versioning, error) {
-	var bucket struct {
-		Versioning       struct{ Enabled bool }
-		SoftDeletePolicy struct {
-			RetentionDurationSeconds int64 `json:",string"`
-		}
-		Lifecycle struct{ Rule []lifecycleRule }
-	}
-	err := s.do(ctx, &request{method: http.MethodGet, path: s.bucketPath,
-		query: url.Values{"fields": {"versioning,softDeletePolicy,lifecycle"}}, receive: decodeInto(&bucket)})
-	if errors.Is(err, objectstore.ErrDenied) || statusOf(err) == http.StatusNotImplemented {
-		return objectstore.Versioning{}, nil
-	} else if err != nil {
-		return objectstore.Versioning{}, fmt.Errorf("reading the bucket's settings: %w", err)
-	}
-	expire := slices.ContainsFunc(bucket.Lifecycle.Rule, func(r lifecycleRule) bool { return r.expiresVersions(s.prefix) })
-	return objectstore.Versioning{Known: true, Versions: bucket.Versioning.Enabled, VersionsExpire: expire,
-		SoftDelete: bucket.SoftDeletePolicy.RetentionDurationSeconds > 0}, nil
-}
-
-// Permissions implements objectstore.Permissioner. A KMS key adds none, because the project's Cloud Storage service
-// agent uses the key, and not the caller.
-func (s *Store) Permissions(op objectstore.Operation) []string {
-	switch op {
-	case objectstore.OpCreate, objectstore.OpCreateLarge:
-		return []string{"storage.objects.create"}
-	case objectstore.OpReplace:
-		return []string{"storage.objects.create", "storage.objects.delete"}
-	case objectstore.OpGet, objectstore.OpStat:
-		return []string{"storage.objects.get"}
-	case objectstore.OpList:
-		return []string{"storage.objects.list"}
-	case objectstore.OpDelete:
-		return []string{"storage.objects.delete"}
-	case objectstore.OpVersioning:
-		return []string{"storage.buckets.get"}
-	}
-	return nil
 }

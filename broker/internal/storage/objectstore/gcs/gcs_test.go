@@ -248,8 +248,13 @@ func TestListingFollowsPages(t *testing.T) {
 
 func TestVersioning(t *testing.T) {
 	s := script(t, reply(200, `{"versioning":{"enabled":true},"softDeletePolicy":{"retentionDurationSeconds":"0"}}`),
-		reply(200, `{"softDeletePolicy":{"retentionDurationSeconds":"604800"}}`), reply(403, ""))
-	for _, expected := range []objectstore.Versioning{{Known: true, Versions: true}, {Known: true, SoftDelete: true}, {}} {
+		reply(200, `{"softDeletePolicy":{"retentionDurationSeconds":"604800"}}`), reply(403, ""),
+		reply(200, `{"versioning":{"enabled":true},
+			"lifecycle":{"rule":[{"action":{"type":"Delete"},"condition":{"daysSinceNoncurrentTime":7}}]}}`))
+	for _, expected := range []objectstore.Versioning{
+		{Known: true, Versions: true}, {Known: true, SoftDelete: true}, {},
+		{Known: true, Versions: true, VersionsExpire: true},
+	} {
 		if got, err := s.Versioning(t.Context()); err != nil || got != expected {
 			t.Errorf("got %+v, %v, want %+v", got, err, expected)
 		}
