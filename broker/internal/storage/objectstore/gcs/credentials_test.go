@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rsa"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -144,9 +143,8 @@ func TestMetadataTokenIsRenewed(t *testing.T) {
 func TestMissingServiceAccountIsNotAMissingObject(t *testing.T) {
 	m := newIdentity(t)
 	m.open(remote.Options{WorkloadIdentity: true})
-	if _, _, err := m.store.Load(t.Context(), "x"); err == nil || errors.Is(err, objectstore.ErrNotFound) {
-		t.Error(err)
-	}
+	_, _, err := m.store.Load(t.Context(), "x")
+	want(t, err, objectstore.ErrNoIdentity)
 }
 
 func TestWorkloadIdentityFederation(t *testing.T) {

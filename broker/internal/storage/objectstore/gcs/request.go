@@ -143,11 +143,11 @@ func (s *Store) send(ctx context.Context, r *request, token string) error {
 		parts := net.Buffers(slices.Clone(r.body)) // reading changes the slice
 		req.Body = io.NopCloser(&parts)
 	}
-	// The transport follows no redirect, so the token goes only to the endpoint. Its errors do not quote the URL, which
+	// The transport follows no redirect, so the token goes only to the endpoint. The error leaves out the query, which
 	// has the secret ID of a resumable upload.
 	resp, err := s.transport.RoundTrip(req)
 	if err != nil {
-		return err
+		return &url.Error{Op: r.method, URL: s.endpoint, Err: err}
 	}
 	incomplete := resp.StatusCode == statusIncomplete && r.method == http.MethodPut
 	if resp.StatusCode/100 != 2 && !incomplete {

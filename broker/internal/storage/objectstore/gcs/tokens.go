@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore/remote"
 )
 
@@ -61,6 +62,9 @@ func (t *tokens) fetch(ctx context.Context) (grant, time.Time, error) {
 	}
 	token, err := t.source.fetch(ctx, file)
 	if err != nil {
+		if t.source.auto {
+			err = fmt.Errorf("%w: %w", objectstore.ErrNoIdentity, err)
+		}
 		return grant{}, time.Time{}, err
 	}
 	if token.AccessToken == "" || token.Expiry.IsZero() {
