@@ -228,6 +228,8 @@ func TestChartRefusesBadValues(t *testing.T) {
 		{"storage.size=100", "size"},
 		{"config.data-dir=/data", "is set by the chart"},
 		{"config.super-users=root", "must begin with admin"},
+		{"objectStore.url=gs://bucket", "existingSecret or objectStore.workloadIdentity"},
+		{"objectStore.url=s3://bucket,objectStore.existingSecret=keys,objectStore.workloadIdentity=true", "exclude each"},
 		{"external.enabled=true", "external.host is required"},
 		{"external.enabled=true,external.host=example.com", "must contain {id}"},
 		{"serviceMonitor.enabled=true", "needs a client certificate"},
