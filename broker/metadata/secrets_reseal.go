@@ -9,8 +9,6 @@ import (
 )
 
 const (
-	// secretsLevel is the first feature level with sealed secrets.
-	secretsLevel feature.Level = 10
 	// resealedMax bounds the secrets in one ResealSecrets.
 	resealedMax = 1000
 )
@@ -41,7 +39,7 @@ type ResealedCredential struct {
 }
 
 // MaySealSecrets reports whether the cluster's feature level allows ResealSecrets.
-func (s *State) MaySealSecrets() bool { return s.Level >= secretsLevel }
+func (s *State) MaySealSecrets() bool { return s.Level >= feature.Secrets }
 
 // KeyHolders lists the brokers that need the secrets key: all but those that are decommissioned and away.
 func (s *State) KeyHolders() (ids []api.BrokerID) {
@@ -58,7 +56,7 @@ func (*ResealSecrets) kind() string { return "reseal-secrets" }
 func (*ResealSecrets) check(s *State) error {
 	if !s.MaySealSecrets() {
 		return api.Errorf(api.CodePolicyViolation, "encrypting secrets needs feature level %d and the cluster has %d: "+
-			"upgrade all brokers first", secretsLevel, s.Level)
+			"upgrade all brokers first", feature.Secrets, s.Level)
 	}
 	return nil
 }

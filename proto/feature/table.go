@@ -221,6 +221,13 @@ const (
 
 	// ReaderHistory: the calls that report the recent backlog, age and acknowledgement rate of readers.
 	ReaderHistory Level = 10
+
+	// Secrets: the metadata holds passwords and keys encrypted under the brokers' key file.
+	Secrets Level = 10
+
+	// OwnerChallenges: brokers send and answer challenges in the object store. Below this level, the controller renews the
+	// owner object at every interval. Reaching it changes the metadata, which fences the copies that older releases open.
+	OwnerChallenges Level = 10
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.

@@ -106,7 +106,7 @@ var kinds = []kind{
 	{"pulsar-policies", feature.PulsarPolicies, writePulsarPolicies, checkPulsarPolicies},
 	{"accounts", feature.HostPermissions, writeAccounts, checkAccounts},
 	{"host-parameters", feature.HostParameters, writeHostParameters, checkHostParameters},
-	{"secrets", secretsLevel, writeSecrets, checkSecrets},
+	{"secrets", feature.Secrets, writeSecrets, checkSecrets},
 	{"backup", feature.Backup, writeBackup, checkBackup}, // last, so that it holds all other kinds
 }
 
@@ -179,7 +179,7 @@ func startWithStore(t *testing.T, file, name string, prepare func(*broker.Config
 		store.URL = "file://" + dir
 	}
 	var keyFile string
-	if m.Level >= secretsLevel {
+	if m.Level >= feature.Secrets {
 		keyFile = secretsKeyFile(t)
 	}
 	age := time.Since(m.Written)

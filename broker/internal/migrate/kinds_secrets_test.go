@@ -11,10 +11,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
-
-// secretsLevel is the first feature level whose fixtures have encrypted secrets.
-const secretsLevel = 10
 
 // secretsKeyFile writes the key of all fixtures, which must never change.
 func secretsKeyFile(t *testing.T) string {
@@ -56,7 +54,7 @@ func TestFixtureSecretsNeedTheirKey(t *testing.T) {
 	t.Parallel()
 	for _, file := range try(filepath.Glob("testdata/*.zip")).must(t) {
 		files, m := openFixture(t, file, "stopped")
-		if m.Level < secretsLevel {
+		if m.Level < feature.Secrets {
 			continue
 		}
 		s := connectTo(t, startWithStore(t, file, "stopped", func(cfg *broker.Config) {

@@ -18,6 +18,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // The tests run on a virtual clock.
@@ -82,7 +83,7 @@ func start(t *testing.T, s *metadata.State, stores ...objectstore.Store) *cluste
 func startCopies(t *testing.T, s *metadata.State, copies int, stores ...objectstore.Store) *cluster {
 	if s == nil {
 		s = metadata.NewState()
-		s.ClusterID, s.Level = "c", challengeLevel
+		s.ClusterID, s.Level = "c", feature.OwnerChallenges
 		for id := range api.BrokerID(len(stores)) {
 			s.Brokers[id] = &metadata.Broker{ID: id, Incarnation: "i"}
 		}

@@ -28,9 +28,6 @@ import (
 // copy. It also covers a metadata change during the last renewal, and a copy that may not write its challenge.
 
 const (
-	// challengeLevel is the feature level from which all brokers send and answer challenges. Below it, the controller
-	// renews at every interval. Reaching it changes the metadata, which fences the copies that older releases can open.
-	challengeLevel = feature.BackupGaps
 	// idleIntervalsMax is the longest pause between renewals.
 	idleIntervalsMax = 60
 	tokensPerCopy    = 2
@@ -65,7 +62,7 @@ func (w *watch) found(token string) {
 // NoteChange implements objectstore.Fence.
 func (f *Fence) NoteChange() { f.changed.Store(true) }
 
-func (f *Fence) usesChallenges() bool { return f.state().Level >= challengeLevel }
+func (f *Fence) usesChallenges() bool { return f.state().Level >= feature.OwnerChallenges }
 
 func (f *Fence) challengeName() string { return objectstore.ChallengeName(f.state().ClusterID) }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 func (c *cluster) epoch() uint64 { return c.State().ObjectStore.Owner.Epoch }
@@ -45,7 +46,7 @@ func TestOlderLevelRenewsAtEveryInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := objectstore.NewMemory(1)
 		s := *stoppedOwner(t, store)
-		s.Level = challengeLevel - 1
+		s.Level = feature.OwnerChallenges - 1
 		c := start(t, &s, store, store, store)
 		<-time.After(10*every + time.Second)
 		before := c.epoch()
