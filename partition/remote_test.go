@@ -88,6 +88,48 @@ func (c *cluster) offload() *Replica {
 	return r
 }
 
+// keepingRemote refuses eviction while keeps is set.
+type keepingRemote struct {
+	memoryRemote
+	keeps atomic.Bool
+}
+
+func (k *keepingRemote) CheckEvict() error {
+	if k.keeps.Load() {
+		return errors.New("eviction is refused")
+	}
+	return nil
+}
+
+func TestReadAheadEndsAtTheLocalLog(t *testing.T) {
+	store := new(keepingRemote)
+	c := newCluster(t, 1, func(cfg *Config) {
+		cfg.Remote, cfg.Settings.Tiering = store, Tiering{Enabled: true, LocalAge: -1}
+		cfg.Settings.SegmentBytes = 4 << 10
+	})
+	write := func() {
+		for range 20 {
+			if _, err := c.leader().rep.Append(t.Context(), AppendRequest{Batch: recordtest.Batch(1, 1000)}); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	write()
+	r := c.offload()
+	store.keeps.Store(true)
+	write()
+	c.eventually("a segment is both archived and local", func() bool {
+		_, _ = r.Offload(t.Context())
+		catalog, _ := r.catalog()
+		return slices.ContainsFunc(catalog.Entries, func(e archive.Entry) bool { return e.NextOffset > r.LocalStart() })
+	})
+	local := r.LocalStart()
+	objects := slices.Collect(r.objectsAfter(t.Context(), 0))
+	if len(objects) == 0 || objects[len(objects)-1].Info.BaseOffset >= local {
+		t.Errorf("the local log begins at %d, and the read-ahead has %+v", local, objects)
+	}
+}
+
 // sweep deletes the garbage, and counts it.
 func (m *memoryRemote) sweep(c *cluster) (deleted int) {
 	garbage, err := c.leader().rep.Garbage()

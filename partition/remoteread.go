@@ -71,11 +71,13 @@ func (r *Replica) readObjectAt(ctx context.Context, at record.Offset,
 	return errBehind
 }
 
-// objectsAfter yields the objects with records that follow the one with an offset. An error of the store ends it.
+// objectsAfter yields the objects with records that follow the one with an offset, up to the first that the local log
+// has too, since no read will ask the store for that. An error of the store ends it.
 func (r *Replica) objectsAfter(ctx context.Context, at record.Offset) iter.Seq[RemoteObject] {
 	return func(yield func(RemoteObject) bool) {
 		c, _ := r.catalog()
-		reaches := func(e archive.Entry) bool { return e.NextOffset > max(at, e.BaseOffset) }
+		local := r.LocalStart()
+		reaches := func(e archive.Entry) bool { return e.NextOffset > max(at, e.BaseOffset) && e.BaseOffset < local }
 		for e, err := range r.withPages(ctx, c).Objects(nil, reaches) {
 			if err != nil {
 				return
