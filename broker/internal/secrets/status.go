@@ -124,10 +124,12 @@ func (r report) files() (warnings []string) {
 			strings.Join(parts, "; "))
 }
 
-// pending names the secrets that are not under the cluster's key yet.
+// pending names the secrets that are in clear, and the old keys that are still needed. The cluster's key counts as old
+// as soon as a broker has another one first, because operators delete a key that the status does not name.
 func (r report) pending(levelAllows bool) (warnings []string) {
+	isRotating := slices.ContainsFunc(r.brokers, func(b keysOf) bool { return b.first() != "" && b.first() != r.keyID })
 	for _, id := range slices.Sorted(maps.Keys(r.byKey)) {
-		if id != r.keyID && len(r.lacking(id)) == 0 {
+		if (id != r.keyID || isRotating) && len(r.lacking(id)) == 0 {
 			warnings = append(warnings,
 				fmt.Sprintf("secrets are still encrypted under key %s: keep it in --secrets-key-file", id))
 		}

@@ -165,6 +165,11 @@ func (e *Engine) find(ctx context.Context, name string) (*metadata.Mirror, error
 // store gives a link a state, unless another request has changed the link, and returns its new revision.
 func (e *Engine) store(ctx context.Context, state string, cmd metadata.SetMirror) (*metadata.Mirror, error) {
 	cmd.Link.State, cmd.Link.Copied = state, metadata.MirrorCopies{}
+	old := e.state().Mirrors[cmd.Link.Name]
+	if old != nil && old.Revision == cmd.Link.Revision && len(cmd.Link.SealedSecrets) > 0 {
+		// A rotation keeps the revision, so the copy that a long switchover holds may be under a deleted key.
+		cmd.Link.SealedSecrets = old.SealedSecrets
+	}
 	if err := e.route.Change(ctx, &cmd); err != nil {
 		return nil, err
 	}

@@ -176,6 +176,7 @@ func devConfigs(a *cli.App, o devOptions) ([]broker.Config, error) {
 	if o.secure {
 		return configs, secureDev(o.dir, configs)
 	}
+	keepSecretsKey(o.dir, configs)
 	return configs, nil
 }
 

@@ -18,6 +18,20 @@ import (
 // devCertificates is how long certificates are valid: longer than any development cluster is used.
 const devCertificates = 10 * 365 * 24 * time.Hour
 
+// devSecretsKey is the name of the key file in the cluster's directory.
+const devSecretsKey = "secrets.key"
+
+// keepSecretsKey gives the brokers the key of an earlier start with --secure, because that cluster goes on encrypting.
+func keepSecretsKey(dir string, configs []broker.Config) {
+	keyFile := filepath.Join(dir, devSecretsKey)
+	if _, err := os.Stat(keyFile); err != nil {
+		return
+	}
+	for i := range configs {
+		configs[i].SecretsKeyFile = keyFile
+	}
+}
+
 // secureDev gives the brokers and their clients certificates, and the brokers a secrets key, unless an earlier start
 // has.
 func secureDev(dir string, configs []broker.Config) error {
@@ -29,7 +43,7 @@ func secureDev(dir string, configs []broker.Config) error {
 	if err != nil {
 		return err
 	}
-	keyFile := filepath.Join(dir, "secrets.key")
+	keyFile := filepath.Join(dir, devSecretsKey)
 	if _, err := secure.GenerateSecretsKey(keyFile); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
