@@ -8,13 +8,14 @@ import (
 )
 
 func TestStatusNamesTheOldKeyUntilARotationIsDone(t *testing.T) {
+	unchanged := keysOf{IDs: []string{"old"}, broker: 1, answered: true}
 	rotated := keysOf{IDs: []string{"new", "old"}, broker: 1, answered: true}
 	for name, c := range map[string]struct {
 		keyID   string
 		brokers []keysOf
 		named   bool
 	}{
-		"no rotation":                {"old", []keysOf{{IDs: []string{"old"}, broker: 1, answered: true}, {broker: 2}}, false},
+		"no rotation":                {"old", []keysOf{unchanged, {broker: 2}}, false},
 		"a broker is down":           {"old", []keysOf{rotated, {broker: 2}}, true},
 		"the controller has not run": {"old", []keysOf{rotated}, true},
 		"done":                       {"new", []keysOf{rotated}, false},
