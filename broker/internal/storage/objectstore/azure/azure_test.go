@@ -86,13 +86,13 @@ func TestValidate(t *testing.T) {
 
 func TestRetryAfterALostResponse(t *testing.T) {
 	for name, c := range map[string]struct {
-		stored           string // the write ID of the blob; empty: that of the request
-		headStatus       int
-		conflict, failed bool
+		stored     string // the write ID of the blob; empty: that of the request
+		headStatus int
+		want       error
 	}{
 		"own blob":         {headStatus: http.StatusOK},
-		"another's blob":   {stored: "other", headStatus: http.StatusOK, conflict: true, failed: true},
-		"unknown, refused": {headStatus: http.StatusForbidden, failed: true},
+		"another's blob":   {stored: "other", headStatus: http.StatusOK, want: remote.ErrOutcomeUnknown},
+		"unknown, refused": {headStatus: http.StatusForbidden, want: objectstore.ErrDenied},
 	} {
 		var id atomic.Pointer[string]
 		s := open(t, serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -111,7 +111,7 @@ func TestRetryAfterALostResponse(t *testing.T) {
 			refuse(w, http.StatusPreconditionFailed, "ConditionNotMet")
 		}))
 		err := s.Replace(t.Context(), "owner", []byte("x"), `"1"`)
-		if (err != nil) != c.failed || errors.Is(err, objectstore.ErrConflict) != c.conflict {
+		if !errors.Is(err, c.want) || errors.Is(err, objectstore.ErrConflict) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

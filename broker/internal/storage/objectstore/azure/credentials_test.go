@@ -171,6 +171,7 @@ func TestRefusedIdentity(t *testing.T) {
 			mockIdentity(t, http.StatusBadRequest)
 			err := openWithIdentity(t, source).Delete(t.Context(), "x")
 			want(t, err, objectstore.ErrDenied)
+			want(t, err, objectstore.ErrNoIdentity)
 			if text := err.Error(); !strings.Contains(text, "AADSTS70021") || strings.Contains(text, "proof") {
 				t.Error(err)
 			}

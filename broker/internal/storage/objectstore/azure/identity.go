@@ -60,7 +60,7 @@ func newIdentity(cfg Config) (_ *identity, err error) {
 			&azidentity.ClientAssertionCredentialOptions{ClientOptions: id.options(), DisableInstanceDiscovery: true})
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", id.source, err)
+		return nil, fmt.Errorf("%w: %s: %w", objectstore.ErrNoIdentity, id.source, err)
 	}
 	return id, nil
 }
@@ -75,7 +75,8 @@ func (id *identity) GetToken(ctx context.Context, opts policy.TokenRequestOption
 	defer cancel()
 	token, err := id.credential.GetToken(ctx, opts)
 	if err != nil {
-		return token, fmt.Errorf("obtaining a token for the %s: %w", id.source, id.explain(ctx, err))
+		return token, fmt.Errorf("%w: obtaining a token for the %s: %w", objectstore.ErrNoIdentity, id.source,
+			id.explain(ctx, err))
 	}
 	return token, nil
 }

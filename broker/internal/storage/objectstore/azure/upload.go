@@ -87,7 +87,9 @@ func (s *Store) Replace(ctx context.Context, name string, data []byte, ifVersion
 	if err != nil {
 		return err
 	}
-	return s.settle(ctx, w, w.put(ctx, data))
+	return remote.Replace(ctx, name, ifVersion, func(ctx context.Context) error {
+		return s.settle(ctx, w, w.put(ctx, data))
+	})
 }
 
 // settle returns the result of a write whose last request has ended with err. After a lost response, the SDK's retry

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"regexp"
 	"time"
 
 	"golang.org/x/oauth2"
@@ -31,6 +32,10 @@ const (
 var errCredentials = errors.New("the credentials file must be the JSON of a service account key or an external " +
 	"account, and have at most 64 KiB")
 
+// refusalCode matches the error codes of OAuth and of the service that impersonates accounts.
+var refusalCode = regexp.MustCompile(`\b(invalid_(request|client|grant|scope|target)|unauthorized_client|` +
+	`access_denied|PERMISSION_DENIED|UNAUTHENTICATED|NOT_FOUND)\b`)
+
 // source issues access tokens, either for a credentials file or from the metadata server.
 //
 // It does not use Application Default Credentials of package oauth2/google, which probe for a metadata server through
@@ -46,6 +51,14 @@ type source struct {
 func autoSource() *source {
 	return &source{path: os.Getenv("GOOGLE_APPLICATION_CREDENTIALS"), auto: true,
 		metadataHost: cmp.Or(os.Getenv("GCE_METADATA_HOST"), defaultMetadataHost)}
+}
+
+// failure marks an error of workload identity as such.
+func (s *source) failure(err error) error {
+	if s.auto {
+		return fmt.Errorf("%w: %w", objectstore.ErrNoIdentity, err)
+	}
+	return err
 }
 
 // read returns the present content of the credentials file, or nil if the source has no file.
@@ -101,9 +114,9 @@ func parseCredentials(text []byte, auto bool) (*credentials, error) {
 		return nil, errCredentials
 	case c.Source.Executable != nil:
 		return nil, errors.New("an external account whose credential source is an executable is not supported")
-	case c.Source.EnvironmentID != "" && !auto:
-		return nil, errors.New("an external account that uses the machine's AWS identity requires the credentials " +
-			"\"auto\", and its path in GOOGLE_APPLICATION_CREDENTIALS")
+	case (c.Source.EnvironmentID != "" || c.Source.URL != "") && !auto:
+		return nil, errors.New("an external account that takes the machine's identity from AWS or from a URL requires " +
+			"the credentials \"auto\", and its path in GOOGLE_APPLICATION_CREDENTIALS")
 	}
 	return &c, nil
 }
@@ -112,10 +125,21 @@ func parseCredentials(text []byte, auto bool) (*credentials, error) {
 func (s *source) fetch(ctx context.Context, file []byte) (*oauth2.Token, error) {
 	exchange := &exchange{ctx: ctx, next: s.transport}
 	token, err := s.fetchThrough(ctx, exchange, file)
-	if err != nil && exchange.refused {
+	if err == nil || exchange.status/100 <= 2 {
+		return token, err
+	}
+	if s.path != "" { // the errors of package oauth2 quote the response, which can repeat the request's token
+		detail := fmt.Sprintf("%s has answered with status %d", exchange.host, exchange.status)
+		if code := refusalCode.FindString(err.Error()); code != "" {
+			detail += " and code " + code
+		}
+		err = errors.New(detail)
+	}
+	switch exchange.status {
+	case http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden: // OAuth refuses a grant with 400
 		err = fmt.Errorf("%w: %w", objectstore.ErrDenied, err)
 	}
-	return token, err
+	return nil, err
 }
 
 func (s *source) fetchThrough(ctx context.Context, transport http.RoundTripper, file []byte) (*oauth2.Token, error) {
@@ -169,11 +193,13 @@ func fetchFromMetadata(ctx context.Context, transport http.RoundTripper, host st
 	return &token, nil
 }
 
-// exchange is the transport of one fetch. It adds the context, which package jwt leaves out, and notes a refusal.
+// exchange is the transport of one fetch. It adds the context, which package jwt leaves out, and notes who has
+// sent the last response, and its status.
 type exchange struct {
-	ctx     context.Context
-	next    http.RoundTripper
-	refused bool
+	ctx    context.Context
+	next   http.RoundTripper
+	host   string
+	status int
 }
 
 func (e *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
@@ -181,9 +207,6 @@ func (e *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	switch resp.StatusCode {
-	case http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden: // OAuth refuses a grant with 400
-		e.refused = true
-	}
+	e.host, e.status = req.URL.Host, resp.StatusCode
 	return resp, nil
 }

@@ -92,7 +92,7 @@ func TestServiceAccountKeyIsReread(t *testing.T) {
 			err = json.Unmarshal(payload, &claims)
 		}
 		if err != nil || claims.Scope != scope || claims.Iss == "disabled" {
-			http.Error(w, `{"error":"invalid_grant"}`, http.StatusBadRequest)
+			http.Error(w, `{"error":"invalid_grant","error_description":"hunter2"}`, http.StatusBadRequest)
 			return
 		}
 		issue(w, claims.Iss)
@@ -111,6 +111,9 @@ func TestServiceAccountKeyIsReread(t *testing.T) {
 	m.open(remote.Options{CredentialsFile: m.file})
 	_, _, err = m.store.Load(t.Context(), "x")
 	want(t, err, objectstore.ErrDenied)
+	if text := err.Error(); !strings.Contains(text, "invalid_grant") || strings.Contains(text, "hunter2") {
+		t.Error(err)
+	}
 }
 
 func TestMetadataTokenIsRenewed(t *testing.T) {
@@ -195,6 +198,7 @@ func TestRefusedCredentials(t *testing.T) {
 		`{"type":"authorized_user"}`:                        "service account key",
 		externalAccount + `{"executable":{"command":"x"}}}`: "executable",
 		externalAccount + `{"environment_id":"aws1"}}`:      "auto",
+		externalAccount + `{"url":"http://127.0.0.1:1"}}`:   "auto",
 	} {
 		if _, err := parseCredentials([]byte(text), false); err == nil || !strings.Contains(err.Error(), word) {
 			t.Errorf("%s: %v", text, err)

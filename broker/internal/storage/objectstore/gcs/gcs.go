@@ -70,7 +70,7 @@ func New(cfg Config) (*Store, error) {
 		source = autoSource()
 	}
 	if _, err := source.read(); err != nil {
-		return nil, err
+		return nil, source.failure(err)
 	}
 	transport, err := remote.NewTransport(cfg.Options)
 	if err != nil {

@@ -9,7 +9,6 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore/remote"
 )
 
@@ -39,7 +38,7 @@ func newTokens(source *source) *tokens {
 func (t *tokens) get(ctx context.Context) (string, error) {
 	g, err := t.renewal.Get(ctx)
 	if err != nil {
-		return "", fmt.Errorf("getting a Google access token: %w", err)
+		return "", t.source.failure(fmt.Errorf("getting a Google access token: %w", err))
 	}
 	due := t.reread.Allow()
 	if due {
@@ -62,9 +61,6 @@ func (t *tokens) fetch(ctx context.Context) (grant, time.Time, error) {
 	}
 	token, err := t.source.fetch(ctx, file)
 	if err != nil {
-		if t.source.auto {
-			err = fmt.Errorf("%w: %w", objectstore.ErrNoIdentity, err)
-		}
 		return grant{}, time.Time{}, err
 	}
 	if token.AccessToken == "" || token.Expiry.IsZero() {

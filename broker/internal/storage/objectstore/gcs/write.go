@@ -13,6 +13,7 @@ import (
 	"strconv"
 
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore/remote"
 )
 
 const (
@@ -27,8 +28,6 @@ const (
 
 	contentType = "application/octet-stream"
 )
-
-var errOutcomeUnknown = errors.New("the response to a write was lost, and the object has changed since")
 
 // write is one call of Create or Replace.
 //
@@ -98,7 +97,7 @@ func (s *Store) settle(ctx context.Context, w *write, err error) error {
 			return statErr
 		case w.unanswered && (w.ifGeneration != generationAbsent || statErr != nil):
 			// The write may have succeeded before another writer replaced or deleted the object.
-			err = errOutcomeUnknown
+			err = remote.ErrOutcomeUnknown
 		}
 	}
 	return fmt.Errorf("%s: %w", w.name, err)

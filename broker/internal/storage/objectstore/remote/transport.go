@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"os"
 	"sync"
 	"time"
@@ -40,7 +41,7 @@ func NewTransport(o Options) (*Transport, error) {
 	}
 	timeout := cmp.Or(o.StallTimeout, 30*time.Second)
 	next := &http.Transport{
-		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: timeout}).DialContext,
+		Proxy: proxyFor, DialContext: (&net.Dialer{Timeout: timeout}).DialContext,
 		TLSClientConfig: config, TLSHandshakeTimeout: timeout,
 		MaxIdleConnsPerHost: 32, IdleConnTimeout: time.Minute, DisableCompression: true,
 	}
@@ -48,6 +49,15 @@ func NewTransport(o Options) (*Transport, error) {
 		next.Proxy, next.DialContext = nil, o.Dial
 	}
 	return &Transport{next: next, timeout: timeout}, nil
+}
+
+// proxyFor follows the environment, except for a link-local address. That is a metadata service, and a proxy would
+// read its tokens or reach the service of another machine.
+func proxyFor(req *http.Request) (*url.URL, error) {
+	if address, err := netip.ParseAddr(req.URL.Hostname()); err == nil && address.IsLinkLocalUnicast() {
+		return nil, nil
+	}
+	return http.ProxyFromEnvironment(req)
 }
 
 // Direct returns a transport that uses no proxy, for a metadata service. It has connections of its own.
@@ -80,6 +90,7 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		req.Body = body
 	}
 	resp, err := t.next.RoundTrip(req)
+	noteOutcome(req, resp, err)
 	if err != nil {
 		cancel(nil)
 		return nil, err

@@ -47,6 +47,12 @@ func (s *Store) Replace(ctx context.Context, name string, data []byte, ifVersion
 	if err := objectstore.CheckSmall(name, int64(len(data))); err != nil {
 		return err
 	}
+	return remote.Replace(ctx, name, ifVersion, func(ctx context.Context) error {
+		return s.replace(ctx, name, data, ifVersion)
+	})
+}
+
+func (s *Store) replace(ctx context.Context, name string, data []byte, ifVersion objectstore.Version) error {
 	err := s.write(ctx, name, ifVersion, func(key string, opts minio.PutObjectOptions) error {
 		if ifVersion != "" && !s.amazon { // some releases of MinIO ignore If-Match for a missing object
 			if _, err := s.core.StatObject(ctx, s.bucket, key, minio.StatObjectOptions{}); err != nil {
