@@ -25,7 +25,7 @@ import (
 //
 // An idle cluster's copy differs from it only in records and other state of partitions. If the original has stopped,
 // nothing in the store tells that copy from a restart. The renewal after idleIntervalsMax bounds the age of such a
-// copy. It also covers a metadata change during the last renewal, and a copy that may not write its challenge.
+// copy. It also covers a copy that may not write its challenge.
 
 const (
 	// idleIntervalsMax is the longest pause between renewals.
@@ -125,14 +125,23 @@ func (f *Fence) mayPause(w *watch) bool {
 	return store.Owner.Next == "" && store.Agreed && f.checkAccess() == nil
 }
 
-// renewIfDue renews unless the cluster may pause. The renewal's own changes of the metadata are no reason for another.
+// renewIfDue renews unless the cluster may pause. The renewal's own two commands are no reason for another. A command
+// between them is one, because a copy that lacks it can know the announced token.
 func (f *Fence) renewIfDue(ctx context.Context, w *watch) error {
 	if f.mayPause(w) {
 		return nil
 	}
-	err := f.renew(ctx, f.owner().Epoch)
-	if err == nil {
-		w.version = f.state().Version
+	o := f.owner()
+	if o.Next != "" { // another renewal has announced the token
+		return f.renew(ctx, o.Epoch)
+	}
+	if err := f.announce(ctx, o, o.Token); err != nil {
+		return err
+	}
+	announced := f.state().Version
+	err := f.renew(ctx, o.Epoch)
+	if version := f.state().Version; err == nil && version == announced+1 {
+		w.version = version
 	}
 	return err
 }

@@ -162,6 +162,39 @@ func TestCopyThatLacksAChangeIsFenced(t *testing.T) {
 	}
 }
 
+// interruptedStore runs a function from its channel, if there is one, before it replaces an object.
+type interruptedStore struct {
+	objectstore.Store
+	before chan func()
+}
+
+func (s interruptedStore) Replace(ctx context.Context, name string, data []byte, v objectstore.Version) error {
+	select {
+	case run := <-s.before:
+		run()
+	default:
+	}
+	return s.Store.Replace(ctx, name, data, v)
+}
+
+func TestCopyThatLacksAChangeDuringARenewalIsFenced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store, ctx := interruptedStore{objectstore.NewMemory(1), make(chan func(), 1)}, t.Context()
+		c, copies := idleOwner(t, store), make(chan *metadata.State, 1)
+		store.before <- func() {
+			copies <- c.State()
+			if _, err := c.Propose(ctx, &metadata.SetLastBackup{TimeMs: 1}); err != nil {
+				t.Error(err)
+			}
+		}
+		copied := <-copies
+		<-time.After(2*every + time.Second)
+		c.stop()
+		synctest.Wait()
+		want(t, start(t, copied, store).fences[0].CheckWrite(ctx), objectstore.ErrFenced)
+	})
+}
+
 func TestRestartedBrokerOfAnIdleClusterIsConfirmed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, ctx := objectstore.NewMemory(1), t.Context()

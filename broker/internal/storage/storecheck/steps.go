@@ -192,11 +192,9 @@ func (c *check) delete(ctx context.Context) error {
 // abortUploads breaks off an upload. A store that may not abort it leaves it behind, and AbortUploads then fails.
 func (c *check) abortUploads(ctx context.Context) error {
 	store, ok := c.store.(objectstore.Aborter)
-	if !ok {
+	_, isDir := c.store.(*objectstore.Dir) // it ignores the prefix, and would discard a cluster's uploads
+	if !ok || isDir {
 		return &remark{Skipped, "this store needs no such request"}
-	}
-	if _, isDir := c.store.(*objectstore.Dir); isDir { // it ignores the prefix, so a cluster's uploads must be spared
-		return store.AbortUploads(ctx, c.prefix, time.Now().Add(-objectstore.UploadAgeMax))
 	}
 	_ = c.store.Create(ctx, c.prefix+"unfinished", strings.NewReader(""), largeBytes) // fails, as the body is short
 	return store.AbortUploads(ctx, c.prefix, time.Now().Add(objectstore.UploadAgeMax))
