@@ -17,6 +17,10 @@ import (
 // mqttTopicsMax bounds the topics whose MQTT sessions one search lists. Each costs a pass over all sessions.
 const mqttTopicsMax = 8
 
+// kindsOutsidePartitions are the kinds of readers that a survey of the partitions' leaders never finds.
+var kindsOutsidePartitions = []readers.Kind{readers.ConsumerGroup, readers.KinesisConsumer, readers.MQTTSession,
+	readers.MQTTShared, readers.StreamConsumer}
+
 // FindReaders implements readers.Operations. It makes one call to each leader, however many topics there are.
 func (m *Service) FindReaders(ctx context.Context, req readers.FindRequest) (d readers.Directory, _ error) {
 	if err := m.checkLevel(ctx); err != nil {
@@ -29,7 +33,10 @@ func (m *Service) FindReaders(ctx context.Context, req readers.FindRequest) (d r
 			topics = append(topics, t)
 		}
 	}
-	found := m.survey.ask(ctx, methodEstimate, question{Cursors: true, Filter: req.Filter}, topics, nil)
+	found := newFindings()
+	if !slices.Contains(kindsOutsidePartitions, req.Filter.Kind) {
+		found = m.survey.ask(ctx, methodEstimate, question{Cursors: true, Filter: req.Filter}, topics, nil)
+	}
 	refs, omitted := found.largest()
 	d.Omitted, d.Incomplete = omitted, len(found.failed)
 	for _, r := range refs {

@@ -71,9 +71,15 @@ func (s *survey) estimateHere(ctx context.Context, sh *share, q *question) (_ ma
 		return nil, false
 	}
 	backlogs, workers := map[ref]int64{}, hasWorkers(state, t)
+	// A search discards most names, so it looks at the text before it collects them.
+	byText := readers.Filter{Text: q.Filter.Text}
 	for _, p := range partitions {
 		offsets := p.log.Offsets()
-		p.queue.Estimate(offsets, func(name string, backlog int64) { backlogs[ref{t.Name, name, false}] += backlog })
+		p.queue.Estimate(offsets, func(name string, backlog int64) {
+			if byText.Selects(t.Name, "", name) {
+				backlogs[ref{t.Name, name, false}] += backlog
+			}
+		})
 		if q.Cursors {
 			s.cursors.EachCursor(p.queue, offsets, func(name string, backlog int64, _ record.Offset) {
 				backlogs[ref{t.Name, name, true}] += backlog
@@ -89,7 +95,7 @@ func (s *survey) estimateHere(ctx context.Context, sh *share, q *question) (_ ma
 	}
 	// A subscription that the metadata defines and that has not begun will get all records.
 	notBegun := func(name string) {
-		if _, begun := backlogs[ref{t.Name, name, false}]; !begun {
+		if _, begun := backlogs[ref{t.Name, name, false}]; !begun && byText.Selects(t.Name, "", name) {
 			backlogs[ref{t.Name, name, false}] = recordsIn(partitions)
 		}
 	}
