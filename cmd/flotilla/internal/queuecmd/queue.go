@@ -442,9 +442,10 @@ func work(ctx context.Context, a *cli.App, queue string, program []string, o rec
 
 func queueListCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
-		Use:     "list",
-		Short:   "List queues with message counts",
-		Long:    "List queues with message counts.\n\n" + deadColumnHelp,
+		Use:   "list",
+		Short: "List queues with message counts",
+		Long: "List queues with message counts. For subscriptions that are queues, use\n" +
+			"'flotilla topic find-readers --kind subscription'.\n\n" + deadColumnHelp,
 		Example: "  flotilla queue list\n  flotilla queue list -o json | jq '.[] | select(.ready > 1000)'",
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
