@@ -36,7 +36,8 @@ func eachObject(ctx context.Context, store objectstore.Store, prefix string, vis
 			if err != nil {
 				return fmt.Errorf("listing %s: %w", prefix, err)
 			}
-			if stopped = visit(info); stopped != nil {
+			stopped = visit(info)
+			if stopped != nil {
 				break
 			}
 		}

@@ -6,6 +6,7 @@ package gcs
 
 import (
 	"errors"
+	"net/netip"
 	"net/url"
 	"regexp"
 	"slices"
@@ -42,8 +43,15 @@ func (c *Config) Validate() error {
 	case c.StorageClass != "" && !slices.Contains(storageClasses, c.StorageClass):
 		return errors.New("the storage class must be STANDARD, NEARLINE, COLDLINE or ARCHIVE")
 	}
-	_, err := c.EndpointOr(defaultEndpoint)
-	return err
+	endpoint, err := c.EndpointOr(defaultEndpoint)
+	if err != nil {
+		return err
+	}
+	address, _ := netip.ParseAddr(endpoint.Hostname()) // a name is no loopback address
+	if endpoint.Scheme != "https" && !address.IsLoopback() {
+		return errors.New("the endpoint must be an https URL, or have a loopback address: each request carries a token")
+	}
+	return nil
 }
 
 // Store implements objectstore.Store, objectstore.Inspector and objectstore.Permissioner.
