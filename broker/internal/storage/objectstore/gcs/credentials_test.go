@@ -86,7 +86,7 @@ func TestServiceAccountKeyIsReread(t *testing.T) {
 	m.HandleFunc("/computeMetadata/", func(http.ResponseWriter, *http.Request) { t.Error("asked the metadata server") })
 	m.HandleFunc("POST /token", func(w http.ResponseWriter, r *http.Request) {
 		var claims struct{ Iss, Scope string }
-		signed, err := jose.ParseSigned(r.FormValue("assertion"), []jose.SignatureAlgorithm{jose.RS256})
+		signed, err := jose.ParseSignedCompact(r.FormValue("assertion"), []jose.SignatureAlgorithm{jose.RS256})
 		if err == nil {
 			payload, _ := signed.Verify(public.Load())
 			err = json.Unmarshal(payload, &claims)
