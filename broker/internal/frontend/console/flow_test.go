@@ -94,7 +94,9 @@ func TestFlowIsBounded(t *testing.T) {
 		t.Errorf("%d nodes and %d edges", len(g.Nodes), len(edges))
 	}
 	page := string(execute("flow", layout{Data: &flowView{flowGraph: g, Topic: "orders"}}))
-	for _, want := range []string{"and 1,980 more", "and 990 more", "é…é", "dead letters to dead-letter target dead-0"} {
+	for _, want := range []string{
+		"and 1,980 more", "and 990 more", "é…é", "dead letters to dead-letter target dead-0",
+	} {
 		if !strings.Contains(page, want) {
 			t.Errorf("want %q in:\n%s", want, page)
 		}

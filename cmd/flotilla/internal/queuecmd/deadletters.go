@@ -10,7 +10,8 @@ import (
 )
 
 // deadColumnHelp explains the columns of countHeads that concern dead letters.
-const deadColumnHelp = `DEAD counts the dead letters that come from the queue and are still in its dead-letter targets, or
+const deadColumnHelp = "" +
+	`DEAD counts the dead letters that come from the queue and are still in its dead-letter targets, or
 on their way there. It leaves out those of other queues that share a target. DEAD LETTERS names the
 targets of a queue and the sources of a dead-letter queue, and says if DEAD is only a lower bound.`
 
