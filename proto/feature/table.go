@@ -228,6 +228,9 @@ const (
 	// OwnerChallenges: brokers send and answer challenges in the object store. Below this level, the controller renews the
 	// owner object at every interval. Reaching it changes the metadata, which fences the copies that older releases open.
 	OwnerChallenges Level = 10
+
+	// Tables: the iceberg.* settings, the state of tables in the catalog, and the call that converts records.
+	Tables Level = 10
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.

@@ -41,6 +41,9 @@ const (
 	ClientsProducers = 0x0E62
 )
 
+// Iceberg tables.
+const TablesConvert = 0x0F00
+
 // Replicas.
 const (
 	ReplicasStatus  = 0x0300
@@ -261,6 +264,7 @@ var names = map[uint16]string{
 	ClientsList:           "clients.list",
 	ClientsClose:          "clients.close",
 	ClientsProducers:      "clients.producers",
+	TablesConvert:         "tables.convert",
 	LoadReport:            "load.report",
 	LoadUsage:             "load.usage",
 	ReplicasStatus:        "replicas.status",

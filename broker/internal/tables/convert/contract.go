@@ -1,0 +1,105 @@
+package convert
+
+import (
+	"context"
+	"errors"
+
+	"github.com/apache/iceberg-go"
+
+	"github.com/flotilla-log/flotilla/broker/internal/tables/format"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/settings"
+	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/proto/schema/typed"
+)
+
+// Position is how far a table is in one partition. It is a stored format, in the table's properties.
+type Position struct {
+	// Next is the first offset that the table has not passed.
+	Next record.Offset `json:"next"`
+	// Last identifies the newest record that the table has. It is nil until there is one.
+	Last *RecordID `json:"last,omitempty"`
+}
+
+// RecordID tells a record from another that a restored or recovered log has at the same offset.
+type RecordID struct {
+	Offset record.Offset `json:"offset"`
+	Epoch  int32         `json:"epoch"`
+	// Digest covers the timestamp, the key and the value.
+	Digest uint32 `json:"digest"`
+}
+
+// Request asks one broker to convert the partitions that it leads. Its JSON travels between brokers.
+type Request struct {
+	// Topic is the stored name.
+	Topic   string        `json:"topic"`
+	TopicID [16]byte      `json:"topic_id"`
+	Mode    settings.Mode `json:"mode"`
+	Subject string        `json:"subject,omitempty"`
+
+	Location string                `json:"location"`
+	Schema   *iceberg.Schema       `json:"schema"`
+	Spec     iceberg.PartitionSpec `json:"spec"`
+
+	From []From `json:"from"`
+	// Strict is set if the positions come from another cluster. A record that is gone then counts as a mismatch.
+	Strict bool `json:"strict,omitempty"`
+	// CheckOnly compares the positions with the logs, and converts nothing. A position without a record moves to the
+	// start of the log, or with AtEnd to its last stable offset.
+	CheckOnly bool `json:"check_only,omitempty"`
+	AtEnd     bool `json:"at_end,omitempty"`
+}
+
+// From is where the conversion of a partition begins.
+type From struct {
+	Partition int32    `json:"partition"`
+	Position  Position `json:"position"`
+}
+
+// Result has the files of a conversion. They hold exactly the rows of all Ranges, so they are committed together.
+type Result struct {
+	// Ranges has one entry for each entry of Request.From.
+	Ranges []Range           `json:"ranges"`
+	Files  []format.DataFile `json:"files,omitempty"`
+	// Needs are types for which the table must evolve. Their records follow the ranges.
+	Needs []*typed.Type `json:"needs,omitempty"`
+}
+
+// Range is the part of one partition that a Result covers.
+type Range struct {
+	Partition int32         `json:"partition"`
+	First     record.Offset `json:"first"`
+	To        Position      `json:"to"`
+	// More is set if the partition had further stable records.
+	More bool `json:"more,omitempty"`
+
+	Rows      int64 `json:"rows,omitempty"`
+	ErrorRows int64 `json:"error_rows,omitempty"`
+	// LastError is that of the newest error row.
+	LastError string `json:"last_error,omitempty"`
+	// Missed counts the offsets that the log had deleted before they were converted.
+	Missed int64 `json:"missed,omitempty"`
+
+	// Problem says why the conversion ended early. It will be retried.
+	Problem string `json:"problem,omitempty"`
+	// Mismatch says why the log is not the one that the position refers to. The table must stop.
+	Mismatch string `json:"mismatch,omitempty"`
+}
+
+// Log is a partition that this broker leads. Its errors are temporary.
+type Log interface {
+	// Offsets are confirmed by a quorum, so that no other leader has a later high watermark.
+	Offsets(context.Context) (record.Offsets, error)
+	// Read returns batches below the last stable offset, also tiered ones, and their aborted transactions. It does not
+	// wait for records.
+	Read(ctx context.Context, from record.Offset, maxBytes int) (record.Read, error)
+}
+
+// ErrUndecodable means that a record will never have a schema, so that it becomes an error row. Any other error of
+// Schemas is temporary.
+var ErrUndecodable = errors.New("the record cannot be decoded")
+
+// Schemas finds the schemas of one request's records. It is used by one goroutine, and bounds its cache.
+type Schemas interface {
+	// Decoder returns the decoder for a record with a value, and the value without its schema prefix.
+	Decoder(ctx context.Context, r *record.Record) (_ typed.Decoder, payload []byte, _ error)
+}
