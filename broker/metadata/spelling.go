@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -18,9 +17,9 @@ func StoredSettings(set map[string]string, level feature.Level) (map[string]stri
 	out := maps.Clone(set)
 	for _, key := range slices.Sorted(maps.Keys(set)) {
 		value := canonical(key, set[key])
-		if level < feature.QueuePolicies && key == topicrules.AMQPPriorities {
+		if s, _ := protocolSetting(key); level < s.Since {
 			return nil, api.Errorf(api.CodeInvalidConfig,
-				"%s needs feature level %d and the cluster has %d: upgrade all brokers first", key, feature.QueuePolicies, level)
+				"%s needs feature level %d and the cluster has %d: upgrade all brokers first", key, s.Since, level)
 		}
 		if level < feature.Readers && (key == DeliveryPaused || key == PausedTopics) {
 			return nil, api.Errorf(api.CodeInvalidConfig,
@@ -119,7 +118,7 @@ func javaDouble(value string) string {
 // beforeKafkaSettings returns an equivalent value for brokers without feature.KafkaSettings, if there is one.
 func beforeKafkaSettings(key, value string) (string, bool) {
 	own := topicKey(key)
-	if isProtocolSetting(own) {
+	if _, ok := protocolSetting(own); ok {
 		return value, false
 	}
 	switch own {

@@ -32,8 +32,13 @@ func withProtocolSettings(table []setting) []setting {
 	return table
 }
 
-func isProtocolSetting(key string) bool {
-	return slices.ContainsFunc(topicrules.TopicSettings, func(s topicrules.TopicSetting) bool { return s.Key == key })
+func protocolSetting(key string) (topicrules.TopicSetting, bool) {
+	for _, s := range topicrules.TopicSettings {
+		if s.Key == key {
+			return s, true
+		}
+	}
+	return topicrules.TopicSetting{}, false
 }
 
 // checkProtocolLevels refuses settings that older brokers would ignore.

@@ -5,20 +5,23 @@ import (
 	"regexp"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // TopicSetting is a setting of a topic that only one protocol reads.
 type TopicSetting struct {
 	Key, Default, Doc string
 	Check             func(value string) error
+	// Since is the first level that has the setting, if that is later than feature.KafkaSettings.
+	Since feature.Level
 }
 
-// AMQPPriorities is queue.priorities for the topic's own queue only. It needs feature.QueuePolicies.
+// AMQPPriorities is queue.priorities for the topic's own queue only.
 const AMQPPriorities = "amqp.priorities"
 
 // TopicSettings are those of all protocols.
-var TopicSettings = []TopicSetting{
-	{Key: AMQPPriorities, Default: "false", Check: Matching("true|false", "true or false"),
+var TopicSettings = append(tableSettings(), []TopicSetting{
+	{Key: AMQPPriorities, Default: "false", Check: Matching("true|false", "true or false"), Since: feature.QueuePolicies,
 		Doc: "Whether the topic's own queue, but no subscription, delivers by priority. A quorum queue sets it for its " +
 			"first message with a high priority. Ignored with queue.order, queue.dedup.ms or queue.delay.ms. " +
 			"Flotilla-specific."},
@@ -34,7 +37,7 @@ var TopicSettings = []TopicSetting{
 		Doc: "The oldest accepted revision of pubsub.schema. Empty: no limit."},
 	{Key: api.PubSubLastRevision, Check: checkRevision,
 		Doc: "The newest accepted revision of pubsub.schema. Empty: no limit."},
-}
+}...)
 
 var checkRevision = Matching("|[0-9a-f]{8}", "a revision ID of 8 hexadecimal digits")
 
