@@ -192,6 +192,9 @@ type Config struct {
 	// is restored.
 	RestoreFrom string
 
+	// Iceberg is for the topics that have iceberg.mode.
+	Iceberg IcebergConfig
+
 	Memory MemoryLimits
 	// DiskReserve is the free space below which produce requests are refused with a retriable error. Default 128 MiB;
 	// negative: none.
@@ -348,6 +351,10 @@ type Seams struct {
 	ObjectStore objectstore.Store
 	// OwnerEvery is how often brokers check the ownership of the object store; 0: 10 s, or 1 s with FastGossip.
 	OwnerEvery time.Duration
+	// TableOrphanAge is the age at which a file that no snapshot of its table has is deleted; 0: one day.
+	TableOrphanAge time.Duration
+	// TableMaintainEvery is the least time between two attempts to merge the files of a table; 0: 10 min.
+	TableMaintainEvery time.Duration
 	// RecoveryStep is called between the steps of a recovery from a lost quorum, so that it can end the broker there.
 	RecoveryStep func(step string)
 	// Topology is given the exchanges, queues and bindings of a broker that is starting.
@@ -384,6 +391,7 @@ func (c *Config) setDefaults() {
 	setDefault(&c.GossipAddr, net.JoinHostPort("", strconv.Itoa(DefaultGossipPort)))
 	setDefault(&c.Console, console.Full)
 	setDefault(&c.Version, "dev")
+	setDefault(&c.Iceberg.Namespace, DefaultIcebergNamespace)
 	setDefault(&c.DefaultPartitions, 1)
 	setDefault(&c.OffsetsPartitions, 16)
 	setDefault(&c.OffsetsRetention, group.DefaultOffsetsRetention)
@@ -490,7 +498,7 @@ func (c *Config) Validate() error {
 		c.BootstrapExpect)
 	c.validateLimits(add)
 	c.validateSchedule(add)
-	errs = append(errs, c.ObjectStore.Validate())
+	errs = append(errs, c.ObjectStore.Validate(), c.Iceberg.Validate())
 	return errors.Join(errs...)
 }
 

@@ -75,7 +75,8 @@ const (
 // Table describes a table.
 type Table struct {
 	Topic string
-	// Namespace and Name identify the table in its catalog. Name is Topic without a tenant's prefix.
+	// Namespace and Name identify the table in its catalog. Name is Topic without a tenant's prefix. The exception is
+	// a tenant's table in the built-in catalog as an operator sees it: it has its stored name, in the default namespace.
 	Namespace, Name string
 	// Exists is set once the catalog has the table.
 	Exists bool

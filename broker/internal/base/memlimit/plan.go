@@ -9,6 +9,9 @@ const (
 // RequestsMin has room for the largest request of any protocol.
 const RequestsMin = 40 * mib
 
+// TablesMin and TablesMax bound Plan.Tables. Without a limit, tables get TablesMax.
+const TablesMin, TablesMax = 32 * mib, 256 * mib
+
 // Plan has the size of each buffer in bytes. A zero field leaves the buffer as it is without a limit.
 //
 // The sizes add up to much less than the limit. A budget counts a message once, but decoding and forwarding copy it,
@@ -26,6 +29,8 @@ type Plan struct {
 	ParsedSchemas int64
 	// RemoteCache is for reads from the object store.
 	RemoteCache int64
+	// Tables is for the conversion of records to Iceberg tables, and their maintenance.
+	Tables int64
 	// Responses, Deliveries, StreamMessages and FetchSessions are for each protocol.
 	Responses, Deliveries, StreamMessages, FetchSessions int64
 	// ReplicationIn is for all peers, ReplicationOut and PeerCalls for each.
@@ -59,6 +64,7 @@ func For(limit int64) Plan {
 		Transactions:    share(32, 8*mib, limit),
 		ParsedSchemas:   share(32, 8*mib, 256*mib),
 		RemoteCache:     share(32, 8*mib, 128*mib),
+		Tables:          share(16, TablesMin, TablesMax),
 		Responses:       share(32, 4*mib, 512*mib),
 		Deliveries:      share(64, 4*mib, limit),
 		StreamMessages:  share(64, mib, limit),

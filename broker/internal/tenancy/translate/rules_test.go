@@ -77,6 +77,7 @@ var untouched = strings.Fields(`
 	ConnectionInfo.Mechanism ConnectionInfo.Peer ConnectionInfo.Local mq.Transaction Acks.Settler
 	AppendRequest.ID AppendRequest.User hotspots.Partition TopicMetadata.KeyPartitioner Publish.Holder
 	Publish.writer Publish.Producer Publish.Queue mq.StreamOptions
+	List.Namespace Table.Namespace Table.Name Table.Mode Table.Location Table.LastError tables.Loaded
 	account.Account account.Edit mqadmin.Password`)
 
 type peer struct {

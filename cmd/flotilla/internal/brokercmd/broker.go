@@ -199,6 +199,7 @@ func (o *brokerOptions) Register(fs *pflag.FlagSet) {
 	fs.BoolVar(&c.NoVersioningWarning, "no-versioning-warning", false,
 		"do not warn in the cluster's status that the bucket keeps old versions or soft-deletes")
 	registerBackups(fs, &c.BackupSchedule, &c.RestoreFrom)
+	registerIceberg(fs, &c.Iceberg)
 	o.registerPolicies(fs)
 	o.registerLimits(fs)
 	o.log.register(fs)

@@ -35,6 +35,7 @@ type devOptions struct {
 	store    broker.ObjectStoreConfig
 	backups  broker.BackupSchedule
 	restore  string
+	iceberg  broker.IcebergConfig
 
 	disksEncrypted bool
 }
@@ -85,6 +86,7 @@ func DevCommand(a *cli.App) *cobra.Command {
 		"send OpenTelemetry traces of all requests to the collector (OTLP over gRPC) at this URL")
 	RegisterObjectStore(fs, &o.store, "DIR/objects")
 	registerBackups(fs, &o.backups, &o.restore)
+	registerIceberg(fs, &o.iceberg)
 	o.network.register(fs)
 	o.memory.register(fs)
 	o.log.register(fs)
@@ -139,6 +141,9 @@ func devConfigs(a *cli.App, o devOptions) ([]broker.Config, error) {
 	if err := o.network.check(); err != nil {
 		return nil, err
 	}
+	if err := o.iceberg.Validate(); err != nil {
+		return nil, cli.WithCode(cli.ExitUsage, err)
+	}
 	logger, tail, err := newLogger(a, o.log)
 	if err != nil {
 		return nil, err
@@ -160,7 +165,7 @@ func devConfigs(a *cli.App, o devOptions) ([]broker.Config, error) {
 		if o.store.URL == "" {
 			forgetLocation(cfg.DataDir)
 		}
-		cfg.BackupSchedule, cfg.RestoreFrom = o.backups, o.restore
+		cfg.BackupSchedule, cfg.RestoreFrom, cfg.Iceberg = o.backups, o.restore, o.iceberg
 		cfg.SQSDisksEncrypted, cfg.Profiles = o.disksEncrypted, o.pprof
 		cfg.AuditLog = defaultAuditLog
 		cfg.Traces, cfg.TracesRatio = o.traces, 1

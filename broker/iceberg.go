@@ -1,0 +1,71 @@
+package broker
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"regexp"
+
+	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/restcatalog"
+)
+
+// DefaultIcebergNamespace is the namespace of the tables, unless IcebergConfig names another.
+const DefaultIcebergNamespace = "flotilla"
+
+// IcebergConfig says where the tables of topics are, and what a broker spends on them. All brokers of a cluster need
+// the same catalog and namespace.
+type IcebergConfig struct {
+	// Catalog is the URL of a REST catalog. Empty: the built-in one, which takes none of the fields up to CAFile.
+	Catalog string
+	// Warehouse selects one of the catalog's warehouses.
+	Warehouse string
+	// Auth is none, token, oauth2 or sigv4. CredentialsFile has the token, CLIENT:SECRET or AWS keys, and may be replaced
+	// while the broker runs.
+	Auth, CredentialsFile string
+	// OAuth2URL defaults to the catalog's own token route, and Scope to "catalog".
+	OAuth2URL, Scope string
+	// Region and Service are for sigv4.
+	Region, Service string
+	// CAFile has the certificate authorities of the catalog. Empty: those of the system.
+	CAFile string
+
+	// Namespace has the tables. Those of a tenant are in NAMESPACE_TENANT, with '_' for each '-' of the tenant's name.
+	Namespace string
+	// Cores is the CPU time for conversion and maintenance. 0: a quarter of the cores, and at least 0.5.
+	Cores float64
+	// MemoryBytes is their memory. 0: a sixteenth of Memory.LimitBytes, from 32 to 256 MiB.
+	MemoryBytes int64
+}
+
+var icebergNamespace = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_-]{0,99}$`)
+
+// Validate reads no files and sends no request.
+func (c IcebergConfig) Validate() error {
+	var err error
+	switch {
+	case c.Namespace != "" && !icebergNamespace.MatchString(c.Namespace):
+		err = fmt.Errorf("the namespace is %.120q: use 1 to 100 letters, digits, '_' and '-', and no '-' at the start",
+			c.Namespace)
+	case math.IsNaN(c.Cores) || math.IsInf(c.Cores, 0) || c.Cores != 0 && c.Cores < 0.01:
+		err = fmt.Errorf("tables may use %g cores: it must be at least 0.01, or 0 for the default", c.Cores)
+	case c.MemoryBytes != 0 && c.MemoryBytes < memlimit.TablesMin:
+		err = fmt.Errorf("tables may use %d bytes of memory: it must be at least %d MiB, or 0 for the default",
+			c.MemoryBytes, memlimit.TablesMin>>20)
+	case c.Catalog != "":
+		err = c.external().Validate()
+	case c != IcebergConfig{Namespace: c.Namespace, Cores: c.Cores, MemoryBytes: c.MemoryBytes}:
+		err = errNoIcebergCatalog
+	}
+	if err != nil {
+		return fmt.Errorf("%w: Iceberg: %w", ErrConfig, err)
+	}
+	return nil
+}
+
+var errNoIcebergCatalog = errors.New("a warehouse, authentication or CA file requires the URL of an external catalog")
+
+func (c IcebergConfig) external() restcatalog.Config {
+	return restcatalog.Config{URL: c.Catalog, Warehouse: c.Warehouse, Auth: c.Auth, CredentialsFile: c.CredentialsFile,
+		OAuth2URL: c.OAuth2URL, Scope: c.Scope, Region: c.Region, Service: c.Service, CAFile: c.CAFile}
+}
