@@ -1,0 +1,76 @@
+package snapshots
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+
+	"github.com/apache/iceberg-go"
+
+	"github.com/flotilla-log/flotilla/broker/internal/tables/format"
+)
+
+// A manifest is closed when its entries have reached either limit.
+const (
+	ManifestBytes   = 4 << 20
+	ManifestEntries = 16 << 10
+)
+
+// manifestWriter builds one manifest in memory.
+type manifestWriter struct {
+	layout      *layout
+	avro        *iceberg.ManifestWriter
+	buf         bytes.Buffer
+	headerBytes int
+	entries     int
+}
+
+func newManifestWriter(m *format.Metadata, specID int, snapshotID int64) (*manifestWriter, error) {
+	l, err := newLayout(m, specID)
+	if err != nil {
+		return nil, err
+	}
+	w := &manifestWriter{layout: l}
+	w.avro, err = iceberg.NewManifestWriter(formatVersion, &w.buf, l.spec, l.schema, snapshotID)
+	if err != nil {
+		return nil, fmt.Errorf("begin a manifest for partition spec %d: %w", specID, err)
+	}
+	w.headerBytes = w.buf.Len()
+	return w, nil
+}
+
+func (w *manifestWriter) write(e Entry) error {
+	file, err := w.layout.encode(e.File)
+	if err != nil {
+		return err
+	}
+	w.entries++
+	if e.Status == iceberg.EntryStatusADDED {
+		// The entry inherits its sequence numbers from the manifest list.
+		return w.avro.Add(iceberg.NewManifestEntry(e.Status, nil, nil, nil, file))
+	}
+	entry := iceberg.NewManifestEntry(e.Status, &e.SnapshotID, &e.SequenceNumber, e.FileSequenceNumber, file)
+	if e.Status == iceberg.EntryStatusDELETED {
+		return w.avro.Delete(entry)
+	}
+	return w.avro.Existing(entry)
+}
+
+func (w *manifestWriter) full() bool {
+	return w.entries >= ManifestEntries || w.buf.Len()-w.headerBytes >= ManifestBytes
+}
+
+func (w *manifestWriter) upload(ctx context.Context, fs format.Files) (iceberg.ManifestFile, error) {
+	if err := w.avro.Close(); err != nil {
+		return nil, fmt.Errorf("encode a manifest: %w", err)
+	}
+	uri := format.NewURI(fs.Location(), "metadata", ".avro")
+	manifest, err := w.avro.ToManifestFile(uri, int64(w.buf.Len()))
+	if err != nil {
+		return nil, fmt.Errorf("encode a manifest: %w", err)
+	}
+	if err := fs.Create(ctx, uri, w.buf.Bytes()); err != nil {
+		return nil, fmt.Errorf("write the manifest %s: %w", uri, err)
+	}
+	return manifest, nil
+}
