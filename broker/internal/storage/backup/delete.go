@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/bloom"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 )
 
@@ -51,7 +52,7 @@ func (e *Engine) deleteObject(ctx context.Context, name string) error {
 
 // Referenced tells which of this cluster's objects backups need; while one is running, all of them. The answer holds
 // for objects whose trim, or whose topic's deletion, was committed before the call. In rare cases it includes an
-// object that no backup needs; see nameFilter.
+// object that no backup needs; see bloom.Filter.
 func (e *Engine) Referenced(ctx context.Context) (named func(object string) bool, err error) {
 	if err := e.checkStore(); err != nil {
 		return nil, err
@@ -71,22 +72,23 @@ func (e *Engine) Referenced(ctx context.Context) (named func(object string) bool
 	if err != nil {
 		return nil, err
 	}
-	return names.mayHave, nil
+	return names.MayHave, nil
 }
 
 // namedBy returns the objects that manifests name. One that cannot be read may name any, and is an error.
-func (e *Engine) namedBy(ctx context.Context, entries []entry) (*nameFilter, error) {
+func (e *Engine) namedBy(ctx context.Context, entries []entry) (*bloom.Filter, error) {
 	var key strings.Builder
 	var size int64
 	for _, found := range entries {
 		key.WriteString(found.id)
 		size += found.Size
 	}
-	return e.referenced.get(ctx, key.String(), func() (*nameFilter, error) {
-		names := newNameFilter(size)
+	return e.referenced.get(ctx, key.String(), func() (*bloom.Filter, error) {
+		// A name and its checksum take about 20 bytes of a stored manifest.
+		names := bloom.New(size)
 		for _, found := range entries {
 			_, err := found.load(ctx, e.cfg.Store, func(x listed) error {
-				names.add(x.Object)
+				names.Add(x.Object)
 				return nil
 			})
 			if err != nil && !errors.Is(err, ErrNoBackup) {
@@ -115,7 +117,7 @@ func (e *Engine) deleteUnnamed(ctx context.Context, lockID string) error {
 	}
 	var unused []string
 	err = eachObject(ctx, e.cfg.Store, dataPrefix(e.clusterID()), func(o objectstore.Info) error {
-		if !named.mayHave(o.Name) {
+		if !named.MayHave(o.Name) {
 			unused = append(unused, o.Name)
 		}
 		if len(unused) < deletionsAtOnce {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/controller"
+	"github.com/flotilla-log/flotilla/broker/internal/base/bloom"
 	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/internal/storage"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
@@ -49,7 +50,7 @@ type Engine struct {
 	problems   sync.Map // why a restored topic still depends on its backup, by topic ID
 	meters     sync.Map // the keys are the running meters; the value is the backupPartition of a download, or nil
 	restoring  cached[*manifest]
-	referenced cached[*nameFilter]
+	referenced cached[*bloom.Filter]
 
 	mu      sync.Mutex
 	session *session // of the latest attempt at a cut

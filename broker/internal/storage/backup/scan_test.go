@@ -161,25 +161,3 @@ func TestFailedPageIsNoCorruption(t *testing.T) {
 		}
 	}
 }
-
-func TestNameFilter(t *testing.T) {
-	const n = 10_000
-	f, kept := newNameFilter(20*n), 0
-	for i := range n {
-		f.add(fmt.Sprint("named/", i))
-	}
-	for i := range n {
-		if !f.mayHave(fmt.Sprint("named/", i)) {
-			t.Fatalf("name %d is lost", i)
-		}
-		if f.mayHave(fmt.Sprint("unused/", i)) {
-			kept++
-		}
-	}
-	if kept > 5 {
-		t.Errorf("%d of %d unused objects are kept", kept, n)
-	}
-	if size := len(newNameFilter(1 << 40).bits); size != filterBytesMax {
-		t.Errorf("the largest filter has %d bytes", size)
-	}
-}
