@@ -71,7 +71,7 @@ func (r *Replica) submitBatch(ctx context.Context, s *Settings, sub submission, 
 		return err
 	}
 	records, bytes, began := int(sub.header.Count), len(sub.data), time.Now()
-	sub.full = cmp.Or(sub.full, r.checkUnsettled(s, bytes))
+	sub.full = cmp.Or(sub.full, r.checkUnsettled(s, bytes), r.checkTableBacklog(s, bytes))
 	sub.reply = func(res proposalResult) {
 		cost.release()
 		if res.err == nil && !res.duplicate {

@@ -19,7 +19,7 @@ import (
 // where the last complete one ended.
 //
 // Only what no leader will take back, and no transaction may still abort, is compacted: whole sealed segments that a
-// checkpoint covers, below the last stable offset.
+// checkpoint covers, below the last stable offset. The topic's table must have committed them too (table.go).
 
 // Backlog is what compaction has to do in a replica.
 type Backlog struct {
@@ -72,7 +72,8 @@ func (r *Replica) Backlog() Backlog {
 }
 
 func (r *Replica) dirty(s *Compaction, now time.Time) dirty {
-	return findDirty(r.log.Segments(), r.log.Compaction().Clean, r.Offsets().Stable, r.keeper.durableIndex(), s, now)
+	limit := min(r.Offsets().Stable, r.HeldForTable())
+	return findDirty(r.log.Segments(), r.log.Compaction().Clean, limit, r.keeper.durableIndex(), s, now)
 }
 
 // findDirty looks for what may be compacted: sealed segments below the stable offset that a checkpoint covers, up to
@@ -134,6 +135,7 @@ type compactor struct {
 	keys       *offsetMap
 	end        record.Offset // keys knows the newest record of each key from the dirty part up to here
 	removable  record.Offset // tombstones below it go
+	reach      record.Offset // the pass removes nothing from here on
 	tombstones record.Offset // the first one that stays
 	counted    record.Offset // the records below it are in done
 	done       Compacted
@@ -163,6 +165,7 @@ func (c *compactor) pass(ctx context.Context, memory int64) error {
 	if c.end == begin {
 		from, to = was.Tombstones, c.removable
 	}
+	c.reach = to
 	c.tombstones = max(from, to)
 	var full error
 	for _, sp := range c.r.spans(c.removable) {
@@ -290,6 +293,9 @@ func (c *compactor) putKeys(keys []hashedKey) error {
 func (c *compactor) rewrite(ctx context.Context, sp span) error {
 	if _, err := c.r.currentCompaction(ctx); err != nil {
 		return err
+	}
+	if c.r.HeldForTable() < c.reach {
+		return fmt.Errorf("a table has begun to need the records: %w", ErrNotCompacted)
 	}
 	aborted, err := c.r.log.AbortedBatches(sp.first.BaseOffset, sp.last.NextOffset)
 	if err == nil {

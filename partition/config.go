@@ -34,6 +34,9 @@ type Config struct {
 	// cannot be told. A replica asks before records go by retention or compaction, and reads the clock afterwards.
 	// nil: those of UpdateSettings are current.
 	CurrentSettings func(context.Context) (s Settings, ok bool)
+	// TableHold tells how far the topic's table is, by the settings that this broker last heard of; ok is false if no
+	// table waits for the records. It must not block or call the replica. nil: there is no table.
+	TableHold func() (h TableHold, ok bool)
 	// MayCondense says whether compaction may leave gaps in the log, which older releases cannot read. nil: it may not.
 	// A new replica of such a log has to begin with files (raftlog.CopySealed).
 	MayCondense func() bool
@@ -82,6 +85,8 @@ type Settings struct {
 	KeepUnsettled bool
 	// UnsettledBytes: appends are refused while so much is kept for a Keeper or Holder. 0: no limit.
 	UnsettledBytes int64
+	// TableBacklogBytes: appends are refused while so much follows TableHold.Next. 0: no limit.
+	TableBacklogBytes int64
 	// MachineTrimBytes: groups without records drop log entries that a checkpoint covers once this many bytes are in
 	// sealed segments. 0: 64 MiB, below 0: never.
 	MachineTrimBytes int64

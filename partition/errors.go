@@ -46,6 +46,8 @@ var (
 	ErrTooLarge = errors.New("batch too large")
 	// ErrQueueFull: the log has reached Settings.UnsettledBytes. Definite; try again later.
 	ErrQueueFull = errors.New("the queue is full: it accepts messages again once the oldest are acknowledged")
+	// ErrTableBehind: the log has reached Settings.TableBacklogBytes. Definite; try again later.
+	ErrTableBehind = errors.New("the topic's Iceberg table is too far behind: writes resume once it commits")
 	// ErrStorageFull: the disk is full, or nearly so. Definite; try again later.
 	ErrStorageFull = errors.New("the disk is full: reads continue, and writes resume once there is space")
 	// ErrThrottled: too many callers wait for the budget of bytes in flight. Definite; try again later.

@@ -55,13 +55,13 @@ func (r *Replica) NoteFetch(offset record.Offset) {
 // LowestFetch returns the lowest offset that NoteFetch has seen recently, or the largest offset.
 func (r *Replica) LowestFetch() record.Offset { return r.fetches.lowest(time.Now()) }
 
-// settled returns the offsets below a limit that the Machine no longer needs. The range may be empty.
+// settled returns the offsets below a limit that neither the Machine nor a table needs. The range may be empty.
 func (r *Replica) settled(before record.Offset) (from, to record.Offset) {
 	s, offsets := r.settings.Load(), r.Offsets()
 	if !s.KeepUnsettled {
 		return offsets.LogStart, offsets.LogStart
 	}
-	return offsets.LogStart, min(before, offsets.End(record.ReadCommitted), r.firstNeeded(s))
+	return offsets.LogStart, min(before, offsets.End(record.ReadCommitted), r.firstNeeded(s), r.HeldForTable())
 }
 
 // SettledBytes estimates the size of the local records that DeleteSettled would delete. Followers answer too.
@@ -80,7 +80,7 @@ func (r *Replica) SettledBytes(before record.Offset) (n int64) {
 	return n
 }
 
-// DeleteSettled is DeleteRecords for a queue, and stops at the first record that the Machine needs.
+// DeleteSettled is DeleteRecords for a queue, and stops at the first record that the Machine or a table needs.
 func (r *Replica) DeleteSettled(ctx context.Context, before record.Offset) error {
 	if _, err := r.Serving(); err != nil {
 		return err

@@ -61,7 +61,8 @@ type Replica struct {
 	upkeep        lazy          // runs runUpkeep
 	takingRole    lazy          // runs takeRole
 	roleChange    chan struct{} // holds a token during SetRole
-	unsettled     unsettledGuard
+	unsettled     backlogGuard
+	uncommitted   backlogGuard // of the table
 	fetches       recentFetches
 	sourceStart   atomic.Int64 // in a mirror, the offset that MirrorWriter.Trim was last asked for
 	timerMu       sync.Mutex

@@ -12,7 +12,28 @@ func (r *Replica) RetainedBytes() (n int64) {
 	if c.End.Offset > from {
 		n, from = c.End.Position-c.Start.Position, c.End.Offset
 	}
-	for _, seg := range r.log.Segments() {
+	return n + localBytesFrom(r.log.Segments(), from)
+}
+
+// bytesFrom is RetainedBytes from an offset on. The object or page that has the offset counts in proportion.
+func (r *Replica) bytesFrom(from record.Offset) (n int64) {
+	segments := r.log.Segments() // first: the catalog has what is evicted meanwhile
+	c, logStart := r.catalog()
+	from = max(from, logStart)
+	if from >= c.LocalStart { // a segment gives a better estimate than a page
+		return localBytesFrom(segments, from)
+	}
+	for _, e := range c.Entries {
+		if e.NextOffset > from {
+			whole := raftlog.SegmentInfo{BaseOffset: e.BaseOffset, NextOffset: e.NextOffset, Bytes: e.SegmentBytes}
+			n += shareOf(whole, from, e.NextOffset)
+		}
+	}
+	return n + localBytesFrom(segments, c.End.Offset)
+}
+
+func localBytesFrom(segments []raftlog.SegmentInfo, from record.Offset) (n int64) {
+	for _, seg := range segments {
 		if seg.NextOffset > max(from, seg.BaseOffset) {
 			n += shareOf(seg, from, seg.NextOffset)
 		}

@@ -108,7 +108,7 @@ func (r *Replica) retainedFrom(ctx context.Context, s *Settings, start record.Of
 		current = current.withDefaults()
 		from = r.retainedInTiers(ctx, &current, r.believedNow()) // the clock may have been outvoted meanwhile
 	}
-	return min(from, r.firstNeeded(&current))
+	return min(from, r.firstNeeded(&current), r.heldInTiers(ctx))
 }
 
 // retainedFrom returns the offset at which the retained log begins, or 0: the end of the last of the oldest sealed

@@ -46,7 +46,7 @@ func (c cleaned) tombstonesUpTo(now time.Time, age time.Duration) record.Offset 
 
 // horizon is the offset below which tombstones may go from this replica, and whatever else is left of old records.
 func (r *Replica) horizon(s *Compaction, now time.Time) record.Offset {
-	return min(r.cleaned().tombstonesUpTo(now, s.TombstoneAge), r.log.Compaction().Clean)
+	return min(r.cleaned().tombstonesUpTo(now, s.TombstoneAge), r.log.Compaction().Clean, r.HeldForTable())
 }
 
 func (r *Replica) cleaned() cleaned {

@@ -11,15 +11,29 @@ import (
 	"github.com/flotilla-log/flotilla/raftlog"
 )
 
-// unsettledInterval is for how long a measurement counts. Finding the first unsettled record may take a millisecond.
-const unsettledInterval = 100 * time.Millisecond
+// backlogInterval is for how long a measurement counts. Finding the first unsettled record may take a millisecond.
+const backlogInterval = 100 * time.Millisecond
 
-// unsettledGuard remembers how much of the log a Keeper holds back from retention.
-type unsettledGuard struct {
-	mu    sync.Mutex // before the machine's and the log's
+// backlogGuard remembers how much of the log a Keeper or a table holds back from retention.
+type backlogGuard struct {
+	mu    sync.Mutex // before the machine's, the state's and the log's
 	next  time.Time  // when to measure again
 	bytes int64      // as measured
 	since int64      // bytes let through since
+}
+
+// admit lets n bytes through, unless the backlog has reached a limit. It also returns the last measurement.
+func (g *backlogGuard) admit(n int, limit int64, measure func() int64) (bytes int64, ok bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if now := time.Now(); !now.Before(g.next) || g.since > 0 && g.bytes+g.since >= limit {
+		g.next, g.bytes, g.since = now.Add(backlogInterval), measure(), 0
+	}
+	if g.bytes >= limit {
+		return g.bytes, false
+	}
+	g.since += int64(n)
+	return g.bytes, true
 }
 
 // checkUnsettled lets n bytes through, or returns ErrQueueFull while the log has reached Settings.UnsettledBytes.
@@ -27,17 +41,12 @@ func (r *Replica) checkUnsettled(s *Settings, n int) error {
 	if s.UnsettledBytes <= 0 {
 		return nil
 	}
-	g := &r.unsettled
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if now := time.Now(); !now.Before(g.next) || g.since > 0 && g.bytes+g.since >= s.UnsettledBytes {
-		g.next, g.bytes, g.since = now.Add(unsettledInterval), bytesBehind(r.log.Segments(), r.firstNeeded(s)), 0
-	}
-	if g.bytes >= s.UnsettledBytes {
+	measure := func() int64 { return bytesBehind(r.log.Segments(), r.firstNeeded(s)) }
+	bytes, ok := r.unsettled.admit(n, s.UnsettledBytes, measure)
+	if !ok {
 		return fmt.Errorf("%s: %w (%d bytes follow its oldest message, and max.unsettled.bytes is %d)",
-			r.cfg.Name, ErrQueueFull, g.bytes, s.UnsettledBytes)
+			r.cfg.Name, ErrQueueFull, bytes, s.UnsettledBytes)
 	}
-	g.since += int64(n)
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
@@ -70,12 +71,12 @@ func (s *State) admitACLs(added, all []api.ACL) error {
 	return nil
 }
 
-// checkSameTenant refuses settings of a topic or group that name a topic of another tenant.
+// checkSameTenant refuses settings of a topic or group that name a topic or a subject of another tenant.
 func checkSameTenant(owner string, set map[string]string) error {
 	for _, key := range []string{DeadLetterTopic, ShareDeadLetter, api.SubscriptionTopic, catalog.RetentionExtension} {
 		if topic, _, _ := strings.Cut(set[key], "/"); topic != "" && tenancy.Of(topic) != tenancy.Of(owner) {
 			return api.Errorf(api.CodeInvalidConfig, "%s must name a topic of the same tenant", key)
 		}
 	}
-	return nil
+	return topicrules.CheckTableSubject(set)
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/leaders"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/state"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/partition"
@@ -61,6 +62,7 @@ type Manager struct {
 
 	shortages shortages
 	tails     tailCache
+	holds     state.Holds
 
 	loops      sync.WaitGroup
 	scrubbing  scrubbing

@@ -403,6 +403,7 @@ func (h *Replica) config(topic *metadata.Topic, failure chan error) partition.Co
 
 		MayExpireProducers:  func() bool { return cfg.Metadata.Level() >= feature.ProducerShares },
 		OpenProducerAccount: openAccount,
+		TableHold:           h.tableHold,
 	}
 }
 
@@ -496,7 +497,7 @@ func (h *Replica) settingsOf(t *metadata.Topic) partition.Settings {
 		t = state.Topic(h.TP.Topic)
 	}
 	s := toSettings(state.LogConfig(t, h.m.cfg.ID))
-	s.Role = roleOf(t)
+	s.Role, s.TableBacklogBytes = roleOf(t), tableBacklogBytes(t)
 	if t.RetentionPaused() || t.AwaitsSubscriptions(h.TP.Partition) { // those to come cannot hold records back yet
 		pauseRetention(&s)
 	}

@@ -37,6 +37,7 @@ var errorCodes = []struct {
 	{partition.ErrTooLarge, api.CodeMessageTooLarge},
 	{partition.ErrStorageFull, api.CodeStorageFull},
 	{partition.ErrQueueFull, api.CodeStorageFull},
+	{partition.ErrTableBehind, api.CodeStorageFull},
 	{partition.ErrReadOnly, api.CodePolicyViolation},
 	{partition.ErrSealed, api.CodePolicyViolation},
 	{partition.ErrThrottled, api.CodeThrottled},

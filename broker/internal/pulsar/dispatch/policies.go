@@ -338,7 +338,7 @@ func (s *subscription) idleness(earlier idleness) (_ idleness, isIdle bool) {
 // deleteOld keeps the messages of a non-persistent topic from accumulating.
 func (l *leader) deleteOld(ctx context.Context) error {
 	offsets := l.log.Offsets()
-	young, err := l.firstYoung(offsets.LogStart, offsets.Stable, nonPersistentAge)
+	young, err := l.firstYoung(offsets.LogStart, min(offsets.Stable, l.log.HeldForTable()), nonPersistentAge)
 	if err == nil && young > offsets.LogStart {
 		_, err = l.log.DeleteRecords(ctx, young)
 	}

@@ -93,6 +93,15 @@ func Of(set map[string]string) Table {
 // Enabled reports whether a topic has a table. It is cheap.
 func Enabled(set map[string]string) bool { return Mode(set[ModeKey]).on() }
 
+// Backlog returns Table.MaxBacklogBytes and Table.SkipBacklog. It is cheap.
+func Backlog(set map[string]string) (maxBytes int64, skip bool) {
+	t := Table{MaxBacklogBytes: -1}
+	if value, ok := set[MaxBacklogKey]; ok {
+		_ = parseMaxBacklog(&t, value) // as in Of
+	}
+	return t.MaxBacklogBytes, set[BacklogPolicyKey] == "skip"
+}
+
 func (m Mode) on() bool { return m == Raw || m == Schema || m == Latest }
 
 func parseMode(t *Table, value string) error {
