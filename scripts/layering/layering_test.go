@@ -29,7 +29,7 @@ type layer struct {
 
 // features are the folders whose root is a contract, and whose subfolders implement it.
 var features = []string{"clients", "keys", "load", "mirror", "mq", "mqtt", "offsetstopic", "pulsar", "readers",
-	"recovery", "schemas", "storage", "streams", "tenancy"}
+	"recovery", "schemas", "storage", "streams", "tables", "tenancy"}
 
 var layers = []layer{
 	{"proto", []string{"proto/..."}, ""},
@@ -44,7 +44,7 @@ var layers = []layer{
 	{"contracts", slices.Concat([]string{"broker/api/...", "broker/properties"}, within(internal, features...),
 		within(internal, "ops/...", "catalog", "base/pool/...", "admin/queueadmin", "load/hotspots", "mq/importedhash",
 			"mq/mqadmin", "mq/selector", "pulsar/stored", "pulsar/wire", "schemas/payloads", "streams/shard",
-			"admin/routes",
+			"admin/routes", "tables/settings", "tables/state",
 			"pulsar/avro", "tenancy/tenantapi", "server/preauth", "server/readiness", "streamsgroup")), "proto base"},
 	// The core is the broker without its features: metadata, replicas, records, groups, queues and security.
 	{"core", append(within(internal, "leaders", "migrate", "module/...", "replicated", "secrets"), "broker/*/...",
