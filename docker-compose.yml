@@ -83,6 +83,7 @@ services:
       FLOTILLA_BROKER_PULSAR_ADDR: ":6651"
       FLOTILLA_BROKER_ADVERTISE_PULSAR_ADDR: localhost:6651
       FLOTILLA_BROKER_PULSAR_HTTP_ADDR: ":8443"
+      FLOTILLA_BROKER_ICEBERG_ADDR: ":8181"
       FLOTILLA_BROKERS: 127.0.0.1:7070
     ports:
       - "127.0.0.1:7070:7070"
@@ -100,6 +101,7 @@ services:
       - "127.0.0.1:4567:4567"
       - "127.0.0.1:6651:6651"
       - "127.0.0.1:8443:8443"
+      - "127.0.0.1:8181:8181"
     volumes: ["data-1:/var/lib/flotilla", "certs:/etc/flotilla:ro"]
 
   broker-2:
@@ -128,6 +130,7 @@ services:
       FLOTILLA_BROKER_PULSAR_ADDR: ":6661"
       FLOTILLA_BROKER_ADVERTISE_PULSAR_ADDR: localhost:6661
       FLOTILLA_BROKER_PULSAR_HTTP_ADDR: ":8453"
+      FLOTILLA_BROKER_ICEBERG_ADDR: ":8191"
       FLOTILLA_BROKERS: 127.0.0.1:7080
     ports:
       - "127.0.0.1:7080:7080"
@@ -145,6 +148,7 @@ services:
       - "127.0.0.1:4577:4577"
       - "127.0.0.1:6661:6661"
       - "127.0.0.1:8453:8453"
+      - "127.0.0.1:8191:8191"
     volumes: ["data-2:/var/lib/flotilla", "certs:/etc/flotilla:ro"]
 
   broker-3:
@@ -173,6 +177,7 @@ services:
       FLOTILLA_BROKER_PULSAR_ADDR: ":6671"
       FLOTILLA_BROKER_ADVERTISE_PULSAR_ADDR: localhost:6671
       FLOTILLA_BROKER_PULSAR_HTTP_ADDR: ":8463"
+      FLOTILLA_BROKER_ICEBERG_ADDR: ":8201"
       FLOTILLA_BROKERS: 127.0.0.1:7090
     ports:
       - "127.0.0.1:7090:7090"
@@ -190,6 +195,7 @@ services:
       - "127.0.0.1:4587:4587"
       - "127.0.0.1:6671:6671"
       - "127.0.0.1:8463:8463"
+      - "127.0.0.1:8201:8201"
     volumes: ["data-3:/var/lib/flotilla", "certs:/etc/flotilla:ro"]
 
 networks:

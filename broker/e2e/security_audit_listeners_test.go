@@ -26,8 +26,12 @@ func TestAuditNamesListenerAndResource(t *testing.T) {
 	path, ctx := filepath.Join(t.TempDir(), "audit.log"), t.Context()
 	s := startSecuredBroker(t, func(cfg *broker.Config) {
 		cfg.AuditLog, cfg.MetricsAddr, cfg.Console = path, "127.0.0.1:0", console.Full
+		if err := cfg.SetOption("iceberg-addr", "127.0.0.1:0"); err != nil {
+			t.Error(err)
+		}
 	})
 	browser, site := s.https(), "https://"+s.Broker(1).MetricsAddr()
+	catalog := "https://" + s.Broker(1).Addr("iceberg")
 	browser.Jar, _ = cookiejar.New(nil)
 	visit := func(resp *http.Response, err error) {
 		s.must(err)
@@ -46,11 +50,16 @@ func TestAuditNamesListenerAndResource(t *testing.T) {
 			&flotillapb.CountMessagesRequest{Queue: &flotillapb.QueueRef{Queue: "orders"}})
 		s.sqs(as.key).ask(ctx, "ReceiveMessage", object{"QueueUrl": "orders"})
 		visit(browser.PostForm(site+"/login", url.Values{"name": {"ada"}, "password": {as.password}}))
+		config, err := http.NewRequestWithContext(ctx, http.MethodGet, catalog+"/v1/config", nil)
+		s.must(err)
+		config.Header.Set("Authorization", "Bearer ada:"+as.password)
+		visit(s.https().Do(config))
 	}
 	visit(browser.Get(site + "/records?topic=orders"))
 	visit(browser.Get(site + "/topic?name=invoices"))
 
-	want := []string{console.Listener + " REFUSED [topic invoices]", api.DefaultKafkaListener + " REFUSED [group workers]"}
+	want := []string{console.Listener + " REFUSED [topic invoices]", api.DefaultKafkaListener + " REFUSED [group workers]",
+		"ICEBERG OK []", "ICEBERG " + api.CodeAuthenticationFailed.String() + " []"}
 	for _, l := range []string{api.DefaultKafkaListener, api.GRPCListener, pubsub.Listener, sqs.Listener,
 		console.Listener} {
 		want = append(want, l+" OK []", l+" "+api.CodeAuthenticationFailed.String()+" []", l+" REFUSED [topic orders]")

@@ -27,7 +27,7 @@ type devRun struct {
 
 var readyLine = regexp.MustCompile(
 	strings.ReplaceAll(`^ready grpc=@ kafka=@ sqs=@ pubsub=@ console=@ amqp=@ rabbitmq-http=@ `+
-		`registry=@ http=@ mqtt=@ stomp=@ openwire=@ kinesis=@ pulsar=@ pulsar-http=@\n$`, "@",
+		`registry=@ http=@ mqtt=@ stomp=@ openwire=@ kinesis=@ pulsar=@ pulsar-http=@ iceberg=@\n$`, "@",
 		`(127\.0\.0\.1:[0-9]+(?:,127\.0\.0\.1:[0-9]+){2})`))
 
 func startDev(t *testing.T, dir string, args ...string) *devRun {

@@ -54,7 +54,7 @@ var all = map[string]ways{
 }
 
 func TestEveryListenerHasPaths(t *testing.T) {
-	listed := []string{"registry"} // it carries schemas, and no messages
+	listed := []string{"registry", "iceberg"} // they carry schemas and the metadata of tables, and no messages
 	for _, w := range all {
 		listed = append(listed, w.listener)
 	}

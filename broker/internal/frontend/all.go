@@ -6,6 +6,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/console"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcapi"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/httpapi"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/iceberg"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/kafka"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/kinesis"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt"
@@ -38,4 +39,5 @@ var All = []*server.Protocol{
 	kinesis.Protocol,
 	pulsar.Protocol,
 	pulsarhttp.Protocol,
+	iceberg.Protocol,
 }

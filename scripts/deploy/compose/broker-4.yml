@@ -57,6 +57,7 @@ services:
       FLOTILLA_BROKER_PULSAR_ADDR: ":6681"
       FLOTILLA_BROKER_ADVERTISE_PULSAR_ADDR: localhost:6681
       FLOTILLA_BROKER_PULSAR_HTTP_ADDR: ":8473"
+      FLOTILLA_BROKER_ICEBERG_ADDR: ":8211"
       FLOTILLA_BROKERS: 127.0.0.1:7100
     ports:
       - "127.0.0.1:7100:7100"
@@ -74,6 +75,7 @@ services:
       - "127.0.0.1:4597:4597"
       - "127.0.0.1:6681:6681"
       - "127.0.0.1:8473:8473"
+      - "127.0.0.1:8211:8211"
     volumes: ["data-4:/var/lib/flotilla", "certs:/etc/flotilla:ro"]
 
 volumes:

@@ -52,7 +52,7 @@ comma-separated list of host:port, and later versions may add fields:
 
   ready grpc=ADDRS kafka=ADDRS sqs=ADDRS pubsub=ADDRS console=ADDRS amqp=ADDRS rabbitmq-http=ADDRS
         registry=ADDRS http=ADDRS mqtt=ADDRS stomp=ADDRS openwire=ADDRS
-        kinesis=ADDRS pulsar=ADDRS pulsar-http=ADDRS
+        kinesis=ADDRS pulsar=ADDRS pulsar-http=ADDRS iceberg=ADDRS
 
 Open the console on any broker. For clients on other hosts, set --listen-host and --advertise-host.
 

@@ -126,6 +126,8 @@ listeners:
   pulsar: false
   # Port 8080, for Pulsar's admin API.
   pulsarHttp: false
+  # Port 8181, for the built-in Iceberg REST catalog.
+  iceberg: false
 
 # The client service, which balances across the ready brokers.
 service:

@@ -44,6 +44,7 @@ broker:
   #kinesis-addr: 127.0.0.1:4567
   #pulsar-addr: 127.0.0.1:6650
   #pulsar-http-addr: 127.0.0.1:8080
+  #iceberg-addr: 127.0.0.1:8181
 
   # The web console and Prometheus metrics.
   #metrics-addr: 127.0.0.1:7074

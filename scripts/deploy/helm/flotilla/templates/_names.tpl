@@ -93,6 +93,9 @@ pulsar: 6650
 {{- if .Values.listeners.pulsarHttp }}
 pulsar-http: 8080
 {{- end }}
+{{- if .Values.listeners.iceberg }}
+iceberg: 8181
+{{- end }}
 {{- if .Values.listeners.rabbitmqHttp }}
 rabbitmq-http: 15672
 {{- end }}

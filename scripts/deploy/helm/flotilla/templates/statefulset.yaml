@@ -105,7 +105,7 @@ spec:
             {{- else }}
             - --insecure
             {{- $short := printf "%s.%s" $name .Release.Namespace }}
-            {{- range $listener, $_ := pick $ports "rabbitmq-http" "registry" "http" "pulsar-http" }}
+            {{- range $listener, $_ := pick $ports "rabbitmq-http" "registry" "http" "pulsar-http" "iceberg" }}
             - --{{ $listener }}-hosts={{ $name }},{{ $short }},{{ $short }}.svc,{{ include "flotilla.clientHost" $ }}
             {{- end }}
             {{- end }}
