@@ -1,0 +1,148 @@
+package columns
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/apache/iceberg-go"
+
+	"github.com/flotilla-log/flotilla/broker/internal/tables/settings"
+)
+
+// Spec returns the partition spec for iceberg.partition.by. A field that an earlier spec has keeps its ID. Terms whose
+// column the schema lacks, or whose transform does not fit it, are left out and described in skipped.
+//
+// If an earlier spec has the same fields, the result has its ID, and otherwise the next one.
+func Spec(s *iceberg.Schema, earlier []iceberg.PartitionSpec, lastPartitionID int, by []settings.PartitionField,
+) (spec iceberg.PartitionSpec, skipped []string) {
+	b := specBuilder{columns: s.Fields(), lastID: max(lastPartitionID, iceberg.PartitionDataIDStart-1)}
+	nextID := 0
+	for _, old := range earlier {
+		nextID = max(nextID, old.ID()+1)
+		for _, f := range old.Fields() {
+			b.earlier = append(b.earlier, f)
+			b.lastID = max(b.lastID, f.FieldID)
+		}
+	}
+	for _, term := range by {
+		if err := b.add(term); err != nil {
+			skipped = append(skipped, fmt.Sprintf("%s(%s): %v", term.Transform, strings.Join(term.Column, "."), err))
+		}
+	}
+	spec = iceberg.NewPartitionSpecID(nextID, b.fields...)
+	for _, old := range earlier {
+		if old.CompatibleWith(&spec) {
+			return old, skipped
+		}
+	}
+	return spec, skipped
+}
+
+type specBuilder struct {
+	columns         []iceberg.NestedField
+	earlier, fields []iceberg.PartitionField
+	lastID          int
+}
+
+func (b *specBuilder) add(term settings.PartitionField) error {
+	column, path, err := findSource(b.columns, term.Column)
+	if err != nil {
+		return err
+	}
+	transform, err := iceberg.ParseTransform(term.Transform)
+	if err != nil {
+		return err
+	}
+	switch transform.(type) {
+	case iceberg.UnknownTransform, iceberg.VoidTransform:
+		return errors.New("the transform is unknown")
+	}
+	if _, ok := Primitive(column.Type); !ok || !transform.CanTransform(column.Type) {
+		return fmt.Errorf("the transform does not apply to the type %s", column.Type.Type())
+	}
+	for _, f := range b.fields {
+		if f.SourceID() == column.ID && redundant(f.Transform, transform) {
+			return fmt.Errorf("the table is already partitioned by %s of the column", f.Transform)
+		}
+	}
+	field := iceberg.PartitionField{SourceIDs: []int{column.ID}, Transform: transform, Name: fieldName(path, transform)}
+	same := slices.IndexFunc(b.earlier, func(f iceberg.PartitionField) bool {
+		return f.SourceID() == column.ID && f.Transform.Equals(transform)
+	})
+	if same >= 0 {
+		field.FieldID, field.Name = b.earlier[same].FieldID, b.earlier[same].Name
+	} else {
+		b.lastID++
+		field.FieldID = b.lastID
+	}
+	for !isAvroName(field.Name) || b.nameIsTaken(field) {
+		field.Name = fmt.Sprintf("%s_%d", withReservedPrefix(identifier(field.Name)), field.FieldID)
+	}
+	b.fields = append(b.fields, field)
+	return nil
+}
+
+// redundant reports whether Iceberg refuses two transforms of one column in a spec.
+func redundant(a, b iceberg.Transform) bool {
+	_, aIsTime := a.(iceberg.TimeTransform)
+	_, bIsTime := b.(iceberg.TimeTransform)
+	return a.Equals(b) || aIsTime && bIsTime
+}
+
+// findSource returns a column outside lists and maps, and the names that lead to it. Each name of path is that of a
+// column, or that of a payload's field whose column has an alias.
+func findSource(fields []iceberg.NestedField, path []string) (column iceberg.NestedField, names []string, _ error) {
+	column.Type = &iceberg.StructType{FieldList: fields}
+	for _, name := range path {
+		parent, ok := column.Type.(*iceberg.StructType)
+		if !ok {
+			return column, nil, fmt.Errorf("the column %s is no struct", strings.Join(names, "."))
+		}
+		s := newSiblings(parent.FieldList, len(names) == 0)
+		index, ok := s.byName[name]
+		if !ok {
+			index, ok = s.find(name)
+		}
+		if !ok {
+			return column, nil, errors.New("the table has no such column")
+		}
+		column = s.fields[index]
+		names = append(names, column.Name)
+	}
+	return column, names, nil
+}
+
+// fieldName returns a name that no later column takes. Only an identity may have the name of its column.
+func fieldName(path []string, transform iceberg.Transform) string {
+	name := strings.Join(path, ".")
+	if _, ok := transform.(iceberg.IdentityTransform); !ok {
+		name += "_" + strings.TrimSuffix(transform.String(), "]")
+	} else if isAvroName(name) {
+		return name
+	}
+	return withReservedPrefix(identifier(name))
+}
+
+func withReservedPrefix(name string) string {
+	return reservedPrefix + strings.TrimPrefix(name, reservedPrefix)
+}
+
+func isAvroName(name string) bool {
+	return name != "" && name == identifier(name) && (name[0] < '0' || name[0] > '9')
+}
+
+func (b *specBuilder) nameIsTaken(field iceberg.PartitionField) bool {
+	name := fold(field.Name)
+	_, identity := field.Transform.(iceberg.IdentityTransform)
+	for _, column := range b.columns {
+		ownSource := identity && column.ID == field.SourceID()
+		if fold(column.Name) == name && !ownSource {
+			return true
+		}
+	}
+	return slices.ContainsFunc(slices.Concat(b.earlier, b.fields), func(f iceberg.PartitionField) bool {
+		return fold(f.Name) == name && f.FieldID != field.FieldID
+	})
+}

@@ -1,0 +1,111 @@
+package datafile
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"sync"
+
+	"github.com/klauspost/compress/zstd"
+	parquetzstd "github.com/parquet-go/parquet-go/compress/zstd"
+)
+
+// chunkBytes is the size up to which the chunks of a buffer grow.
+const chunkBytes = 128 << 10
+
+// buffer grows without copying. It keeps the bytes of each Write in one chunk.
+type buffer struct {
+	chunks [][]byte
+	// size counts the bytes that were written, and capacity those that were allocated.
+	size, capacity int64
+}
+
+func (b *buffer) Write(p []byte) (int, error) {
+	last := len(b.chunks) - 1
+	if last < 0 || cap(b.chunks[last])-len(b.chunks[last]) < len(p) {
+		size := int(min(b.size, chunkBytes))
+		if len(p) > size/8 {
+			size = len(p) // Otherwise the unused ends of chunks would add up.
+		}
+		b.chunks = append(b.chunks, make([]byte, 0, size))
+		b.capacity += int64(size)
+		last++
+	}
+	b.chunks[last] = append(b.chunks[last], p...)
+	b.size += int64(len(p))
+	return len(p), nil
+}
+
+// pagePool makes the buffers for the compressed pages of a column. Those of parquet-go begin at 32 KiB, which is too
+// much for thousands of columns.
+type pagePool struct{}
+
+func (pagePool) GetBuffer() io.ReadWriteSeeker { return &pages{} }
+func (pagePool) PutBuffer(io.ReadWriteSeeker)  {}
+
+// pages is written, and then read once.
+type pages struct {
+	buffer
+	reading bool
+}
+
+func (p *pages) Read(to []byte) (int, error) {
+	p.reading = true
+	if len(p.chunks) == 0 {
+		return 0, io.EOF
+	}
+	n := copy(to, p.chunks[0])
+	p.chunks[0] = p.chunks[0][n:]
+	if len(p.chunks[0]) == 0 {
+		p.chunks[0] = nil
+		p.chunks = p.chunks[1:]
+	}
+	return n, nil
+}
+
+// WriteTo spares io.Copy a buffer for each column.
+func (p *pages) WriteTo(w io.Writer) (written int64, _ error) {
+	p.reading = true
+	for i, chunk := range p.chunks {
+		n, err := w.Write(chunk)
+		written += int64(n)
+		if err != nil {
+			return written, err
+		}
+		p.chunks[i] = nil
+	}
+	p.chunks = nil
+	return written, nil
+}
+
+func (p *pages) Seek(offset int64, whence int) (int64, error) {
+	if offset != 0 || whence != io.SeekStart || p.reading {
+		return 0, errors.New("the pages of a column can be read only once, from their start")
+	}
+	return 0, nil
+}
+
+func (b *buffer) join() []byte { return bytes.Join(b.chunks, nil) }
+
+// codec is zstd with a window of one page. The encoders of parquet-go take 16 MiB each for their window.
+type codec struct {
+	parquetzstd.Codec
+	encoders sync.Pool
+}
+
+var sharedCodec codec
+
+func (c *codec) Encode(dst, src []byte) ([]byte, error) {
+	encoder, ok := c.encoders.Get().(*zstd.Encoder)
+	if !ok {
+		var err error
+		encoder, err = zstd.NewWriter(nil, zstd.WithWindowSize(pageBytes), zstd.WithLowerEncoderMem(true),
+			zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(false), zstd.WithZeroFrames(true),
+			zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithAllLitEntropyCompression(true))
+		if err != nil {
+			return nil, err
+		}
+	}
+	defer c.encoders.Put(encoder)
+	return encoder.EncodeAll(src, dst[:0]), nil
+}

@@ -1,0 +1,272 @@
+package datafile
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+
+	"github.com/parquet-go/parquet-go"
+	parquetformat "github.com/parquet-go/parquet-go/format"
+
+	"github.com/flotilla-log/flotilla/broker/internal/tables/columns"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/format"
+	"github.com/flotilla-log/flotilla/proto/schema/typed"
+)
+
+// tailBytes is how much of the end of a large input is read in the hope that it holds the footer.
+const tailBytes = 256 << 10
+
+// input is a file that Merge reads.
+type input struct {
+	reader *rangeReader
+	file   *parquet.File
+	// sources has an entry for each leaf of the layout.
+	sources []source
+	batch   []parquet.Value
+}
+
+// source says where the cells of a leaf are in an input.
+type source struct {
+	// leaf is the index of a leaf of the input.
+	leaf int
+	// ancestor is set if the input lacks the column. It is the innermost column around it that the input has. The
+	// input's leaf is then any one below ancestor, whose levels tell where ancestor is null, empty or repeated.
+	ancestor *column
+}
+
+// inputGroup is a row group of an input.
+type inputGroup struct {
+	rows    int64
+	sources []source
+	// cells are by the input's leaves.
+	cells [][]byte
+}
+
+// recoverCorruption turns a panic of parquet-go, which trusts parts of a file, into an error.
+func recoverCorruption(err *error) {
+	if cause := recover(); cause != nil {
+		*err = fmt.Errorf("the file is corrupt: %v", cause)
+	}
+}
+
+// openInput reads a file of at most wholeBytes with one request.
+func openInput(ctx context.Context, cfg Config, l *layout, f format.DataFile, wholeBytes int64) (_ *input, err error) {
+	defer recoverCorruption(&err)
+	in := &input{reader: &rangeReader{ctx: ctx, files: cfg.Files, file: f}, batch: make([]parquet.Value, batchValues)}
+	length := f.Bytes
+	if length > wholeBytes {
+		length = min(length, tailBytes)
+	}
+	if err := in.reader.load(f.Bytes-length, length); err != nil {
+		return nil, err
+	}
+	in.file, err = parquet.OpenFile(in.reader, f.Bytes, parquet.SkipMagicBytes(true), parquet.SkipPageIndex(true),
+		parquet.SkipBloomFilters(true))
+	if err != nil {
+		return nil, err
+	}
+	var rows int64
+	for _, group := range in.file.RowGroups() {
+		rows += group.NumRows()
+	}
+	if rows != f.Rows {
+		return nil, fmt.Errorf("the file has %d rows, and its manifest says %d", rows, f.Rows)
+	}
+	// firstLeaf has the index of a leaf at or below each column that the input has.
+	firstLeaf := map[*column]int{l.root: 0}
+	for _, c := range in.file.Root().Columns() {
+		if err := matchInput(cfg, l, c, l.root, firstLeaf); err != nil {
+			return nil, err
+		}
+	}
+	in.sources = make([]source, len(l.leaves))
+	for i, leaf := range l.leaves {
+		for c := leaf; ; c = c.parent {
+			if index, ok := firstLeaf[c]; ok {
+				in.sources[i].leaf = index
+				break
+			}
+			in.sources[i].ancestor = c.parent
+		}
+	}
+	return in, nil
+}
+
+// matchInput finds the columns of the layout for a column of an input and its parts, by field ID.
+func matchInput(cfg Config, l *layout, from *parquet.Column, parent *column, firstLeaf map[*column]int) error {
+	if !from.Repeated() {
+		if from.ID() <= 0 {
+			return fmt.Errorf("the column %q has no field ID", from.Name())
+		}
+		c := l.byID[from.ID()]
+		if c == nil {
+			if _, inSchema := cfg.Schema.FindTypeByID(from.ID()); inSchema {
+				return fmt.Errorf("another program has changed the column %q", from.Name())
+			}
+			return nil // The column has been dropped.
+		}
+		if c.parent != parent || !holdsInput(c, from) {
+			return fmt.Errorf("the column %q does not have the type that it has in the table", from.Name())
+		}
+		leaf := from
+		for !leaf.Leaf() {
+			leaf = leaf.Columns()[0]
+		}
+		firstLeaf[c], parent = leaf.Index(), c
+	}
+	for _, part := range from.Columns() {
+		if err := matchInput(cfg, l, part, parent, firstLeaf); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func holdsInput(c *column, from *parquet.Column) bool {
+	sameLevels := from.MaxDefinitionLevel() == int(c.definition) && from.MaxRepetitionLevel() == int(c.repetition)
+	if !sameLevels || from.Leaf() != (len(c.parts) == 0) {
+		return false
+	}
+	if !from.Leaf() {
+		return true
+	}
+	if d := decimalOf(from.Type()); d != nil {
+		return columns.Holds(&c.Type, &typed.Type{Kind: typed.Decimal, Precision: int(d.Precision), Scale: int(d.Scale)})
+	}
+	switch kind := from.Type().Kind(); {
+	case kind == parquet.Int32 && c.Kind == typed.Long, kind == parquet.Float && c.Kind == typed.Double:
+		return true
+	default:
+		return c.Kind != typed.Decimal && kind == leafNode(&c.Type).Type().Kind()
+	}
+}
+
+func decimalOf(t parquet.Type) *parquetformat.DecimalType {
+	logical := t.LogicalType()
+	if logical == nil {
+		return nil
+	}
+	d, _ := logical.Value.(*parquetformat.DecimalType)
+	return d
+}
+
+// memory estimates the footer and the window.
+func (in *input) memory() int64 {
+	metadata, window := in.file.Metadata(), int64(len(in.reader.window))
+	for _, group := range metadata.RowGroups {
+		window = max(window, group.TotalCompressedSize)
+	}
+	return window + int64(len(metadata.Schema)*(len(metadata.RowGroups)+1))*chunkMetadataBytes
+}
+
+// cellBytes estimates the cells of a column chunk.
+func cellBytes(chunk *parquetformat.ColumnMetaData) int64 {
+	size := chunk.TotalUncompressedSize + 3*chunk.NumValues
+	if chunk.Type == parquetformat.Boolean {
+		size += chunk.NumValues
+	}
+	return size
+}
+
+// groupMemory estimates the result of readGroup.
+func (in *input) groupMemory(index int) int64 {
+	const entryBytes = 24 // of sources and of cells
+	chunks := in.file.Metadata().RowGroups[index].Columns
+	size := int64(len(in.sources)+len(chunks)) * entryBytes
+	for i := range chunks {
+		size += cellBytes(&chunks[i].MetaData)
+	}
+	return size
+}
+
+func (in *input) readGroup(index int) (_ inputGroup, err error) {
+	defer recoverCorruption(&err)
+	metadata := &in.file.Metadata().RowGroups[index]
+	if size := in.groupMemory(index); size > maxRangeBytes {
+		return inputGroup{}, fmt.Errorf("a row group has %d bytes, and the limit is %d", size, maxRangeBytes)
+	}
+	if err := in.reader.load(metadata.FileOffset, metadata.TotalCompressedSize); err != nil {
+		return inputGroup{}, err
+	}
+	group := inputGroup{rows: metadata.NumRows, sources: in.sources}
+	for i, chunk := range in.file.RowGroups()[index].ColumnChunks() {
+		size := min(cellBytes(&metadata.Columns[i].MetaData), maxRangeBytes)
+		cells, err := in.readChunk(make([]byte, 0, size), chunk)
+		if err != nil {
+			return inputGroup{}, fmt.Errorf("read column %d of row group %d: %w", i, index, err)
+		}
+		group.cells = append(group.cells, cells)
+	}
+	return group, nil
+}
+
+func (in *input) readChunk(cells []byte, chunk parquet.ColumnChunk) ([]byte, error) {
+	r := parquet.NewColumnChunkValueReader(chunk)
+	defer r.Close()
+	isDecimal := decimalOf(chunk.Type()) != nil
+	for left := chunk.NumValues(); ; {
+		n, err := r.ReadValues(in.batch)
+		for _, v := range in.batch[:n] {
+			cells = appendValue(cells, v, isDecimal)
+		}
+		left -= int64(n)
+		ended := errors.Is(err, io.EOF)
+		switch {
+		case ended && left == 0:
+			return cells, nil
+		case ended || left < 0:
+			return nil, errors.New("the pages have another number of values than the footer")
+		case err != nil:
+			return nil, err
+		}
+	}
+}
+
+func appendValue(cells []byte, v parquet.Value, isDecimal bool) []byte {
+	repetition, definition := byte(v.RepetitionLevel()), byte(v.DefinitionLevel())
+	if v.IsNull() {
+		return appendNull(cells, repetition, definition)
+	}
+	var unscaled [8]byte
+	switch v.Kind() {
+	case parquet.Boolean:
+		return appendCell(cells, repetition, definition, []byte{v.Byte()})
+	case parquet.Int32:
+		if isDecimal {
+			return appendCell(cells, repetition, definition, binary.BigEndian.AppendUint32(unscaled[:0], v.Uint32()))
+		}
+		return appendCell32(cells, repetition, definition, v.Uint32())
+	case parquet.Int64:
+		if isDecimal {
+			return appendCell(cells, repetition, definition, binary.BigEndian.AppendUint64(unscaled[:0], v.Uint64()))
+		}
+		return appendCell64(cells, repetition, definition, v.Uint64())
+	case parquet.Float:
+		return appendCell32(cells, repetition, definition, math.Float32bits(v.Float()))
+	case parquet.Double:
+		return appendCell64(cells, repetition, definition, math.Float64bits(v.Double()))
+	}
+	return appendCell(cells, repetition, definition, v.ByteArray())
+}
+
+// copyTo writes the group's rows of the writer's leaf, and returns the size of the cells that it has read.
+func (g *inputGroup) copyTo(w *columnWriter) int {
+	s := g.sources[w.leaf.first]
+	cells := g.cells[s.leaf]
+	if s.ancestor == nil {
+		w.addCells(cells)
+		return len(cells)
+	}
+	// The missing column is null once for each value of its ancestor, which is a struct or the row.
+	for rest := cells; len(rest) > 0; {
+		_, size := firstCell(rest)
+		if rest[0] <= s.ancestor.repetition {
+			w.add(rest[0], min(rest[1], s.ancestor.definition), nil)
+		}
+		rest = rest[size:]
+	}
+	return len(cells)
+}

@@ -1,0 +1,153 @@
+package datafile
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/flotilla-log/flotilla/broker/internal/tables/format"
+)
+
+// paceBytes is the size of the cells after which Merge calls pace.
+const paceBytes = 1 << 20
+
+// Merge writes the rows of files that Writers have written to new files, in the schema of cfg. All inputs have the spec
+// cfg.Spec and the same partition. Only their URI, Bytes, Rows and Partition are read. Merge fails unless it has
+// written every row. It calls pace, which may block, after each piece of work.
+//
+// The rows keep their order. Merge holds at least one row group of an input, whatever cfg.MemoryBytes is.
+func Merge(ctx context.Context, cfg Config, inputs []format.DataFile, pace func(context.Context) error,
+) ([]format.DataFile, error) {
+	if len(inputs) == 0 {
+		return nil, nil
+	}
+	l, err := newLayout(cfg.Schema)
+	if err != nil {
+		return nil, err
+	}
+	p, err := newPartitioner(l, cfg.Schema, cfg.Spec)
+	if err != nil {
+		return nil, err
+	}
+	key := p.keyOfValues(inputs[0].Partition)
+	m := &merger{cfg: cfg, layout: l, budget: newBudget(cfg, len(l.leaves)), partition: p.values(key), pace: pace}
+	var missing int64
+	for _, in := range inputs {
+		if p.keyOfValues(in.Partition) != key {
+			return nil, fmt.Errorf("merge %s: it is in another partition than %s", in.URI, inputs[0].URI)
+		}
+		if err := m.addInput(ctx, in); err != nil {
+			return nil, fmt.Errorf("merge %s: %w", in.URI, err)
+		}
+		missing += in.Rows
+	}
+	if err := m.flush(ctx); err != nil {
+		return nil, err
+	}
+	if err := m.upload(ctx); err != nil {
+		return nil, err
+	}
+	for _, out := range m.uploaded {
+		missing -= out.Rows
+	}
+	if missing != 0 {
+		return nil, fmt.Errorf("the merged files lack %d rows", missing)
+	}
+	return m.uploaded, nil
+}
+
+// merger collects the row groups of inputs until they fill a row group of its own.
+type merger struct {
+	cfg       Config
+	layout    *layout
+	budget    budget
+	partition map[int][]byte
+	pace      func(context.Context) error
+
+	groups []inputGroup
+	// buffered is the memory of groups, and inputMemory that of the open input.
+	buffered, inputMemory int64
+	file                  *file
+	uploaded              []format.DataFile
+}
+
+func (m *merger) pause(ctx context.Context) error {
+	if m.pace != nil {
+		if err := m.pace(ctx); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+func (m *merger) addInput(ctx context.Context, f format.DataFile) error {
+	in, err := openInput(ctx, m.cfg, m.layout, f, max(m.budget.groupBytes, minGroupBytes))
+	if err != nil {
+		return err
+	}
+	for i := range in.file.RowGroups() {
+		m.inputMemory = in.memory()
+		size := in.groupMemory(i)
+		if m.buffered+size > m.budget.groupBytes {
+			if err := m.flush(ctx); err != nil {
+				return err
+			}
+		}
+		group, err := in.readGroup(i)
+		if err != nil {
+			return err
+		}
+		m.groups = append(m.groups, group)
+		m.buffered += size
+		if err := m.pause(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// flush writes the collected row groups as one, and uploads the file if it is full or the next might not fit in memory.
+func (m *merger) flush(ctx context.Context) error {
+	if len(m.groups) == 0 {
+		return nil
+	}
+	if m.file == nil {
+		m.file = newFile(m.layout)
+	}
+	var rows int64
+	for _, group := range m.groups {
+		rows += group.rows
+	}
+	work := 0
+	err := m.file.addGroup(rows, func(w *columnWriter) error {
+		for i := range m.groups {
+			work += m.groups[i].copyTo(w)
+		}
+		if work < paceBytes {
+			return nil
+		}
+		work = 0
+		return m.pause(ctx)
+	})
+	if err != nil {
+		return err
+	}
+	m.groups, m.buffered = nil, 0
+	b, size := &m.budget, m.file.data.size
+	needed := m.inputMemory + b.groupBytes + m.file.memory(b) + b.reserve(size)
+	if size >= b.fileBytes || needed > b.memoryBytes {
+		return m.upload(ctx)
+	}
+	return nil
+}
+
+func (m *merger) upload(ctx context.Context) error {
+	if m.file == nil {
+		return nil
+	}
+	out, err := m.file.upload(ctx, &m.cfg, m.partition)
+	if err != nil {
+		return err
+	}
+	m.file, m.uploaded = nil, append(m.uploaded, out)
+	return m.pause(ctx)
+}
