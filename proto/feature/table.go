@@ -183,6 +183,9 @@ const (
 	// BackupGaps: a manifest may lack tiered objects that its partitions refer to.
 	BackupGaps Level = 10
 
+	// BackupPages: the coordinator of a backup and the leaders exchange their lists of objects in pages.
+	BackupPages Level = 10
+
 	// MirroredState: a mirror copies the state of queues, of modules and of the catalog, and optionally tenants and users.
 	MirroredState Level = 10
 

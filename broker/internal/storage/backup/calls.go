@@ -33,6 +33,9 @@ const (
 	stepUpload      step = "upload"
 	stepPoll        step = "poll"
 	stepEnd         step = "end"
+	// stepPutPage precedes stepUpload, and stepGetPage follows the last stepPoll. Both need feature.BackupPages.
+	stepPutPage step = "put page"
+	stepGetPage step = "get page"
 	// stepProgress belongs to no attempt. See progress.go.
 	stepProgress step = "progress"
 )
@@ -42,6 +45,12 @@ type request struct {
 	Step    step
 	Groups  []transport.GroupID // stepPin: the partitions that the broker leads
 	Known   logs                // stepUpload: what the store has of them
+	// Paged is set in stepUpload if lists travel in pages. Places then locates those of Known in the pages sent before.
+	Paged     bool   `json:",omitempty"`
+	Places    places `json:",omitempty"`
+	Offset    int64  `json:",omitempty"` // stepPutPage, stepGetPage
+	Page      []byte `json:",omitempty"` // stepPutPage
+	PageBytes int    `json:",omitempty"` // stepGetPage
 }
 
 type reply struct {
@@ -50,6 +59,8 @@ type reply struct {
 	// DoneBytes and TotalBytes answer stepPoll. Brokers of feature level 9 neither send nor read them.
 	DoneBytes  int64 `json:",omitempty"`
 	TotalBytes int64 `json:",omitempty"`
+	// Page answers stepGetPage.
+	Page []byte `json:",omitempty"`
 	// Running and Downloads answer stepProgress.
 	Running   []storage.Progress `json:",omitempty"`
 	Downloads []download         `json:",omitempty"`
@@ -60,6 +71,9 @@ type uploadResult struct {
 	Logs  logs
 	Bytes int64
 	Error string
+	// If the request was Paged, the lists of Logs are at Places in the ListBytes that stepGetPage returns.
+	Places    places `json:",omitempty"`
+	ListBytes int64  `json:",omitempty"`
 }
 
 func (e *Engine) call(ctx context.Context, to api.BrokerID, req request) (rep reply, err error) {

@@ -84,15 +84,11 @@ func (c *logCheck) whole(l *partitionLog) error {
 		}
 	}
 	c.last = l.Begin.Info.LastIndex
-	for _, x := range l.Ranges {
-		if err := c.nextRange(x); err != nil {
-			return err
-		}
+	if err := l.eachRange(c.nextRange); err != nil {
+		return err
 	}
-	for _, x := range l.Tiered {
-		if err := c.reference(x); err != nil {
-			return err
-		}
+	if err := l.eachTiered(c.reference); err != nil {
+		return err
 	}
 	return c.end(l.Cut)
 }

@@ -5,7 +5,7 @@
 //	<cluster ID>/backup/data/<name>  log ranges and checkpoints, which later backups reuse
 //
 // A manifest also names objects of tiered storage. cut.go explains why a backup is consistent, and lock.go why no
-// object that it needs is deleted.
+// object that it needs is deleted. lists.go and scan.go explain why no operation holds a whole manifest in memory.
 package backup
 
 import (
@@ -29,6 +29,8 @@ import (
 type Config struct {
 	// Store is nil if the broker has no object store.
 	Store objectstore.Store
+	// TempDir takes the temporary files of a large backup. If it is empty, the system's directory for them does.
+	TempDir string
 	// Now is the wall clock.
 	Now func() time.Time
 	// View is what restored partitions are placed by.

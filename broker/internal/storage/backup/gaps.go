@@ -38,21 +38,23 @@ type lostObject struct {
 	Backup string `json:"backup,omitempty"`
 }
 
-// listTiered sets Tiered and Lost. Below feature.BackupGaps a lost object stays in Tiered, and fails the backup.
-func (u *uploader) listTiered(p *source, l *partitionLog) error {
+// listTiered visits the extents of Tiered, and returns Lost. Below feature.BackupGaps a lost object stays in Tiered,
+// and fails the backup.
+func (u *uploader) listTiered(p *source, visit func(extent) error) (lost []lostObject, err error) {
 	catalog, err := partition.ReadRemoteCatalog(p.cut.State)
 	if err != nil || !catalog.Used() {
-		return err
+		return nil, err
 	}
 	prefix := objectstore.PartitionPrefix(u.clusterID, p.topic.ID, p.handle.TP.Partition)
-	missing, err := missingUnder(u.ctx, u.store, prefix, nil)
+	objects, err := newListing(u.ctx, u.store, u.lists.dir, prefix)
 	if err != nil {
-		return err
+		return nil, err
 	}
+	defer objects.close()
 	stored := func(o partition.RemoteObject) bool {
 		x := extent{Object: prefix + o.Name, Info: o.Info}
 		switch {
-		case !missing(x):
+		case !objects.missing(x):
 			return true
 		case o.Info.NextOffset <= catalog.LogStart():
 			return false
@@ -60,20 +62,22 @@ func (u *uploader) listTiered(p *source, l *partitionLog) error {
 		if err := u.putBack(p.replica, o, x); err == nil || !u.allowsGaps {
 			return true
 		}
-		l.Lost = append(l.Lost, lostObject{Object: x.Object, Info: o.Info, From: max(o.Info.BaseOffset, catalog.LogStart()),
+		lost = append(lost, lostObject{Object: x.Object, Info: o.Info, From: max(o.Info.BaseOffset, catalog.LogStart()),
 			Local: o.Info.FirstIndex > p.pin.Start && o.Info.BaseOffset >= catalog.Evicted()})
 		return false
 	}
 	for o, err := range catalog.Objects(stored, func(name string) ([]byte, error) { return u.loadPage(prefix + name) }) {
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if o.Page {
 			o.Info = raftlog.ObjectInfo{Size: o.Info.Size, Checksum: o.Info.Checksum}
 		}
-		l.Tiered = append(l.Tiered, extent{Object: prefix + o.Name, Info: o.Info})
+		if err := visit(extent{Object: prefix + o.Name, Info: o.Info}); err != nil {
+			return nil, err
+		}
 	}
-	return nil
+	return lost, objects.err
 }
 
 func (u *uploader) loadPage(name string) (data []byte, err error) {
@@ -115,12 +119,21 @@ func (e *Engine) mend(ctx context.Context, m *manifest) error {
 	if err != nil {
 		return err
 	}
-	missing, err := missingUnder(ctx, e.cfg.Store, objectstore.ClusterPrefix(e.clusterID()), nil)
+	objects, err := newListing(ctx, e.cfg.Store, e.cfg.TempDir, objectstore.ClusterPrefix(e.clusterID()))
 	if err != nil {
 		return err
 	}
+	defer objects.close()
+	keepUseful := func(x listed) error {
+		l := m.Logs[x.partition.Group]
+		if x.role != roleRange || l == nil || !slices.ContainsFunc(l.Lost, x.overlaps) || objects.missing(x.extent) {
+			return objects.err
+		}
+		x.log.Ranges = append(x.log.Ranges, x.extent)
+		return objects.err
+	}
 	for _, found := range slices.Backward(entries) {
-		earlier, err := found.load(ctx, e.cfg.Store, keepRanges)
+		earlier, err := found.load(ctx, e.cfg.Store, keepUseful)
 		if Unusable(err) {
 			continue
 		}
@@ -129,11 +142,16 @@ func (e *Engine) mend(ctx context.Context, m *manifest) error {
 		}
 		for group, l := range m.Logs {
 			if old := earlier.Logs[group]; old != nil && len(l.Lost) > 0 {
-				e.mendLog(ctx, l, earlier.info.ID, slices.DeleteFunc(old.Ranges, missing))
+				e.mendLog(ctx, l, earlier.info.ID, old.Ranges)
 			}
 		}
 	}
 	return ctx.Err()
+}
+
+// overlaps reports whether a range has or adjoins the offsets of a lost object.
+func (x extent) overlaps(lost lostObject) bool {
+	return x.Info.BaseOffset <= lost.Info.NextOffset && x.Info.NextOffset >= lost.Info.BaseOffset
 }
 
 func (m *manifest) hasLost() bool {

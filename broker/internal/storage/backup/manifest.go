@@ -2,12 +2,8 @@ package backup
 
 import (
 	"bytes"
-	"compress/gzip"
 	"encoding/json"
 	"fmt"
-	"io"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -54,8 +50,8 @@ type header struct {
 	BodyCRC uint32 `json:"body_crc"`
 }
 
-// manifest is the whole manifest of a new backup, or the outline of a stored one (see scan.go). Scans depend on the
-// order of the JSON fields here and in partitionLog.
+// manifest is that of a new backup (see lists.go), or the outline of a stored one (see scan.go). Scans and bodyWriter
+// depend on the order of the JSON fields here and in partitionLog.
 type manifest struct {
 	info  Info
 	state *metadata.State // decoded Metadata
@@ -84,6 +80,8 @@ type partitionLog struct {
 	Tiered []extent `json:"tiered,omitempty"`
 	// Lost are those that the store lacked (feature.BackupGaps). They are not among Tiered.
 	Lost []lostObject `json:"lost,omitempty"`
+
+	spooled lists // only while a backup is created
 }
 
 // extent is a part of an object: a range of the log, or other bytes with their checksum.
@@ -104,68 +102,6 @@ func (l *partitionLog) local() []extent {
 		return append([]extent{l.Cut}, l.Ranges...)
 	}
 	return append([]extent{l.Cut, l.Begin}, l.Ranges...)
-}
-
-// size counts each extent once, although a tiered object may also be among Ranges.
-func (l *partitionLog) size() (total int64) {
-	isLocal := map[string]bool{}
-	for _, x := range l.local() {
-		isLocal[x.Object] = true
-		total += x.Info.Size
-	}
-	for _, x := range l.Tiered {
-		if !isLocal[x.Object] {
-			total += x.Info.Size
-		}
-	}
-	return total
-}
-
-// encode compresses the body while it writes it, so that only one log at a time is in memory as JSON.
-func (m *manifest) encode() ([]byte, error) {
-	return frameManifest(header{Format: manifestFormat, Level: m.state.Level, Info: m.info}, m.writeBody)
-}
-
-func (m *manifest) writeBody(w io.Writer) error {
-	const end = "}}" // of the logs, which are the last field, and of the body
-	head, err := json.Marshal(&manifest{Metadata: m.Metadata, Committing: m.Committing, Logs: logs{}})
-	if err != nil {
-		return err
-	}
-	size, err := w.Write(bytes.TrimSuffix(head, []byte(end)))
-	if err != nil {
-		return err
-	}
-	separator := ""
-	for _, group := range slices.Sorted(maps.Keys(m.Logs)) {
-		text, err := json.Marshal(m.Logs[group])
-		if err != nil {
-			return err
-		}
-		n, err := fmt.Fprintf(w, `%s"%d":%s`, separator, group, text)
-		if err != nil {
-			return err
-		}
-		size, separator = size+n, ","
-	}
-	size += len(end)
-	if size > manifestBytesMax {
-		return fmt.Errorf("the manifest has %d bytes, and the limit is %d", size, manifestBytesMax)
-	}
-	_, err = io.WriteString(w, end)
-	return err
-}
-
-func frameManifest(h header, writeBody func(io.Writer) error) ([]byte, error) {
-	var body bytes.Buffer
-	w := gzip.NewWriter(&body)
-	if err := writeBody(w); err != nil {
-		return nil, err
-	}
-	_ = w.Close() // a Buffer does not fail
-	h.BodyCRC = crc.Sum(body.Bytes())
-	line, err := json.Marshal(h)
-	return append(fmt.Appendf(nil, "%08x %s\n", crc.Sum(line), line), body.Bytes()...), err
 }
 
 func decodeHeader(data []byte) (h header, body []byte, err error) {

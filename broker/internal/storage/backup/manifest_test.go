@@ -19,6 +19,20 @@ func decodeManifest(data []byte) (*manifest, error) {
 	return scanManifest(context.Background(), func(context.Context) io.Reader { return bytes.NewReader(data) }, keepRanges)
 }
 
+func (m *manifest) encode() ([]byte, error) {
+	return frameManifest(header{Format: manifestFormat, Level: m.state.Level, Info: m.info}, m.writeBody)
+}
+
+func frameManifest(h header, writeBody func(io.Writer) error) ([]byte, error) {
+	var s spool
+	defer s.close()
+	framed, err := frameTo(&s, h, writeBody)
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(framed.open())
+}
+
 func writing(text []byte) func(io.Writer) error {
 	return func(w io.Writer) error {
 		_, err := w.Write(text)
@@ -108,7 +122,9 @@ func FuzzManifest(f *testing.F) {
 		for _, data := range [][]byte{input, framed} {
 			m, err := decodeManifest(data)
 			if err == nil {
-				m.count()
+				err = m.count()
+			}
+			if err == nil {
 				err = m.verify(t.Context(), objectstore.NewDir("testdata/level9"), m.state.SortedTopics(), 0, new(meter))
 			}
 			if err != nil && !Unusable(err) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/partition"
+	"github.com/flotilla-log/flotilla/partition/transport"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
 
@@ -24,8 +25,10 @@ type uploader struct {
 	clusterID  string
 	allowsGaps bool
 	progress   *meter
+	lists      *spool // takes the lists of done; the session's uploaders share it
 
 	done     logs
+	pending  []transport.GroupID // those of done that have an extent in the pack
 	bytes    int64
 	pack     []byte
 	packName string
@@ -64,7 +67,7 @@ func (u *uploader) flush() error {
 		u.packErr = err
 		return err
 	}
-	u.bytes, u.pack, u.packName = u.bytes+size, nil, ""
+	u.bytes, u.pack, u.packName, u.pending = u.bytes+size, nil, "", nil
 	return nil
 }
 

@@ -79,25 +79,11 @@ func TestScanHoldsNoListOfObjects(t *testing.T) {
 	}
 }
 
-// BenchmarkManifestMemory reports the memory of a scan, and that of the whole manifest, which only Create holds.
-func BenchmarkManifestMemory(b *testing.B) {
-	for _, n := range []int{10_000, 100_000, 1_000_000} {
-		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			for b.Loop() {
-				b.ReportMetric(float64(scanMemory(b, n)), "scan-B")
-				before := liveHeap()
-				m, _ := withTiered(b, n)
-				b.ReportMetric(float64(liveHeap()-before)/float64(n), "whole-B/object")
-				runtime.KeepAlive(m)
-			}
-		})
-	}
-}
-
 // Released brokers decode the body in one piece, and wrote it in one piece.
 func TestScanAgreesWithWholeJSON(t *testing.T) {
 	m, l := withTiered(t, 3)
 	l.Ranges[0].Object = l.Tiered[0].Object
+	l.Tiered[0] = l.Ranges[0]
 	l.Lost, l.Compaction.Clean, m.Committing = []lostObject{{Object: "lost", Local: true}}, 1, map[int64]uint64{1: 2}
 	streamed, err := m.encode()
 	if err != nil {
@@ -129,9 +115,8 @@ func TestScanAgreesWithWholeJSON(t *testing.T) {
 		t.Fatalf("a scan finds other logs: %v", err)
 	}
 	m.info.Bytes = 0
-	m.count()
-	if size != m.info.Bytes {
-		t.Errorf("a scan visits %d bytes of %d", size, m.info.Bytes)
+	if err := m.count(); err != nil || size != m.info.Bytes {
+		t.Errorf("a scan visits %d bytes of %d: %v", size, m.info.Bytes, err)
 	}
 }
 

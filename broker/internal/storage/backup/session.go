@@ -40,6 +40,8 @@ type session struct {
 	uploads  panics.WaitGroup
 	uploaded chan *uploadResult
 	progress meter
+	// known has the lists that the coordinator has sent, and done has those of the uploaded logs.
+	known, done spool
 }
 
 // source is a partition in a session.
@@ -74,6 +76,7 @@ func (e *Engine) sessionFor(req request) (*session, error) {
 			e.session.cancel()
 		}
 		s := &session{Engine: e, attempt: req.Attempt, steps: make(chan func()), uploaded: make(chan *uploadResult, 1)}
+		s.known.dir, s.done.dir = e.cfg.TempDir, e.cfg.TempDir
 		s.ctx, s.cancel = context.WithCancel(e.route.Context)
 		e.session = s
 		e.route.Go(func() { _ = e.route.Contain("backup", s.run) })
@@ -106,6 +109,8 @@ func (s *session) close() {
 	}
 	s.uploads.Wait()
 	s.sources = nil
+	s.known.close()
+	s.done.close()
 }
 
 // ask has the session's goroutine take a step.
@@ -128,7 +133,7 @@ func (s *session) ask(ctx context.Context, req request) (reply, error) {
 	}
 }
 
-func (s *session) take(ctx context.Context, req request, rep *reply) error {
+func (s *session) take(ctx context.Context, req request, rep *reply) (err error) {
 	switch req.Step {
 	case stepPin:
 		return s.pin(req.Groups)
@@ -146,8 +151,15 @@ func (s *session) take(ctx context.Context, req request, rep *reply) error {
 		return s.cut(false)
 	case stepConfirm:
 		return s.eachSource(func(p *source) error { return p.replica.ConfirmLeader(ctx, p.term) })
+	case stepPutPage:
+		return s.known.addPage(req.Offset, req.Page)
 	case stepUpload:
-		s.uploads.Go(func() { panics.Cleanup(func() { s.uploaded <- s.upload(req.Known) }, s.cancel) })
+		req.Known.attach(req.Places, &s.known)
+		upload := func() { s.uploaded <- s.upload(req.Known).export(&s.done, req.Paged) }
+		s.uploads.Go(func() { panics.Cleanup(upload, s.cancel) })
+	case stepGetPage:
+		rep.Page, err = s.done.page(req.Offset, req.PageBytes)
+		return err
 	case stepPoll:
 		select {
 		case rep.Upload = <-s.uploaded:

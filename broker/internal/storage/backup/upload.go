@@ -3,9 +3,11 @@ package backup
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/partition/transport"
 	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
@@ -29,7 +31,7 @@ func (s *session) upload(known logs) *uploadResult {
 	var workers [transfers]*uploader
 	for i := range workers {
 		workers[i] = &uploader{ctx: s.ctx, store: s.cfg.Store, clusterID: s.clusterID(), done: logs{},
-			allowsGaps: s.route.Metadata.Level() >= feature.BackupGaps, progress: &s.progress}
+			allowsGaps: s.route.Metadata.Level() >= feature.BackupGaps, progress: &s.progress, lists: &s.done}
 		g.Go(func() error { return workers[i].run(queue, known) })
 	}
 	result := &uploadResult{Logs: logs{}}
@@ -41,10 +43,9 @@ func (s *session) upload(known logs) *uploadResult {
 	}
 	for _, w := range workers {
 		result.Bytes += w.bytes
-		for group, l := range w.done {
-			if !slices.ContainsFunc(l.local(), w.unsent) {
-				result.Logs[group] = l
-			}
+		maps.Copy(result.Logs, w.done)
+		for _, group := range w.pending {
+			delete(result.Logs, group)
 		}
 	}
 	return result
@@ -52,10 +53,11 @@ func (s *session) upload(known logs) *uploadResult {
 
 func (u *uploader) run(queue <-chan *source, known logs) (failed error) {
 	for p := range queue {
-		l, err := u.uploadLog(p, known[p.handle.Group])
+		err := u.addLog(p.handle.Group, func(tiered *section) (*partitionLog, error) {
+			return u.uploadLog(p, known[p.handle.Group], tiered)
+		})
 		p.pin.Release()
 		if err == nil {
-			u.done[p.handle.Group] = l
 			p.advance(u.progress, p.uncounted) // the rest was reused
 			continue
 		}
@@ -69,7 +71,28 @@ func (u *uploader) run(queue <-chan *source, known logs) (failed error) {
 	return failed
 }
 
-func (u *uploader) uploadLog(p *source, known *partitionLog) (l *partitionLog, err error) {
+// addLog adds a log to done. upload returns the log, and writes its Tiered to a section.
+func (u *uploader) addLog(group transport.GroupID, upload func(tiered *section) (*partitionLog, error)) error {
+	own := &spool{dir: u.lists.dir}
+	defer own.close()
+	tiered := own.begin()
+	l, err := upload(&tiered)
+	if err != nil {
+		return err
+	}
+	inPack := slices.ContainsFunc(l.local(), u.unsent)
+	l.spooled.Tiered = tiered
+	if err := l.moveTo(u.lists); err != nil {
+		return err
+	}
+	u.done[group] = l
+	if inPack {
+		u.pending = append(u.pending, group)
+	}
+	return nil
+}
+
+func (u *uploader) uploadLog(p *source, known *partitionLog, tiered *section) (l *partitionLog, err error) {
 	l = &partitionLog{}
 	cut, err := p.cut.Encode()
 	if err == nil {
@@ -83,12 +106,23 @@ func (u *uploader) uploadLog(p *source, known *partitionLog) (l *partitionLog, e
 			return nil, err
 		}
 	}
-	if err := u.listTiered(p, l); err != nil {
+	onDisk := &partitionLog{Compaction: l.Compaction} // has the tiered objects that can be among Ranges
+	l.Lost, err = u.listTiered(p, func(x extent) error {
+		if x.Info.FirstIndex > p.pin.Start {
+			onDisk.Tiered = append(onDisk.Tiered, x)
+		}
+		return tiered.add(x)
+	})
+	if err != nil {
 		return nil, err
 	}
-	stored := candidates(l, known, p.replica.SaltAt)
+	known, err = known.inMemory()
+	if err != nil {
+		return nil, err
+	}
+	stored := candidates(onDisk, known, p.replica.SaltAt)
 	if !p.continues(stored) {
-		stored = candidates(l, nil, nil)
+		stored = candidates(onDisk, nil, nil)
 	}
 	l.Ranges, err = cover(p.pin.Start+1, p.cut.Index, stored, func(first, last raftlog.Index) (extent, error) {
 		x, err := u.addRange(p.replica, first, last)
