@@ -25,6 +25,9 @@ const (
 	segments    = 32
 	readRow     = "Cold read, MB/s (baseline: plain download)"
 	costRow     = "All CPU for a cold read, s/GB (baseline: plain download)"
+	storeRow    = "Store CPU for a cold read, s/GB (baseline: plain download)"
+	// ceilingRow is the speed at which the store and the client alone would keep all cores busy.
+	ceilingRow = "Ceiling of a cold read if brokers took no CPU, MB/s (baseline: plain download)"
 )
 
 // trial is one cluster, with one partition of three replicas.
@@ -174,7 +177,7 @@ func (t *trial) awaitEviction(ctx context.Context) error {
 
 // download reads the objects one after another. It does so twice, so that it meets the same warm store as read.
 func (t *trial) download(ctx context.Context) error {
-	var speed, cost float64
+	var speed, cost, storeCost float64
 	for range 2 {
 		_, storeBefore := t.usage()
 		clientBefore := clientCPU()
@@ -194,9 +197,12 @@ func (t *trial) download(ctx context.Context) error {
 		speed = rate(total, time.Since(began))
 		_, storeAfter := t.usage()
 		cost = 1000 / rate(total, storeAfter-storeBefore+clientCPU()-clientBefore)
+		storeCost = 1000 / rate(total, storeAfter-storeBefore)
 	}
 	t.results.add(costRow, baseline, cost)
 	t.results.add(readRow, baseline, speed)
+	t.results.add(storeRow, baseline, storeCost)
+	t.results.add(ceilingRow, baseline, speed)
 	return nil
 }
 
@@ -230,6 +236,10 @@ func (t *trial) read(ctx context.Context) error {
 	if t.column != baseline {
 		t.add(readRow, speed)
 		t.add(costRow, 1000/rate(total, after.CPU-before.CPU+storeAfter-storeBefore+clientUsed))
+		t.add(storeRow, 1000/rate(total, storeAfter-storeBefore))
+		if others := storeAfter - storeBefore + clientUsed; others > 0 {
+			t.add(ceilingRow, rate(total, others/time.Duration(runtime.NumCPU())))
+		}
 	}
 	t.add("Read, MB/s (baseline: from the broker's disk)", speed)
 	t.add("Broker CPU for reading, s/GB", 1000/rate(total, after.CPU-before.CPU))

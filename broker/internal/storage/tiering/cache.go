@@ -34,8 +34,20 @@ type item struct {
 
 	// The cache's mu guards the rest.
 	users  int           // the loader and the readers
+	loans  int           // responses that refer to data; see lend
 	unread bool          // it was read ahead, and no reader has come
 	idle   *list.Element // set while it has no users
+}
+
+// pooled reports whether the item takes one of chunkBuffers. The last chunk of a segment does unless it is short.
+func (it *item) pooled() bool { return it.chunk != wholeItem && it.size > chunkBytes/4*3 }
+
+// cost is what the item counts against the cache's limit.
+func (it *item) cost() int64 {
+	if it.pooled() {
+		return chunkBytes + itemOverhead
+	}
+	return it.size + itemOverhead
 }
 
 // cache holds items up to a limit, which includes those that are being loaded. It drops the least recently used first.
@@ -111,16 +123,16 @@ func (c *cache) markRead(it *item) {
 
 // add returns a new item that its loader holds, or nil if there is no room. An empty cache takes an item of any size.
 func (c *cache) add(k key, size int64) *item {
-	for c.used > 0 && c.used+size+itemOverhead > c.limit {
+	it := &item{key: k, size: size, loaded: make(chan struct{}), users: 1}
+	for c.used > 0 && c.used+it.cost() > c.limit {
 		oldest := c.idle.Front()
 		if oldest == nil {
 			return nil
 		}
 		c.drop(oldest.Value.(*item))
 	}
-	it := &item{key: k, size: size, loaded: make(chan struct{}), users: 1}
 	c.items[k] = it
-	c.used += size + itemOverhead
+	c.used += it.cost()
 	return it
 }
 
@@ -171,13 +183,39 @@ func (c *cache) releaseLocked(it *item) {
 	}
 	if c.items[it.key] == it {
 		it.idle = c.idle.PushBack(it)
-	} else if c.used -= it.size + itemOverhead; len(it.data) == chunkBytes {
-		chunkBuffers.Put((*[chunkBytes]byte)(it.data))
+	} else {
+		c.used -= it.cost()
+		c.recycle(it)
 	}
 	if c.released != nil {
 		close(c.released)
 		c.released = nil
 	}
+}
+
+// lend keeps the data of an item that the caller holds from being reused until giveBack. A loan does not keep the item
+// in the cache, because a slow client must not stop other reads, and because giveBack may never be called. The data of
+// a dropped item then belongs to the responses, and at last to the garbage collector.
+func (c *cache) lend(it *item) (giveBack func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	it.loans++
+	return sync.OnceFunc(func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		it.loans--
+		c.recycle(it)
+	})
+}
+
+// recycle returns the buffer of an item to the pool, if neither the cache, a user nor a response has the item.
+func (c *cache) recycle(it *item) {
+	referred := c.items[it.key] == it || it.users > 0 || it.loans > 0
+	if referred || !it.pooled() || it.data == nil {
+		return
+	}
+	chunkBuffers.Put((*[chunkBytes]byte)(it.data[:chunkBytes]))
+	it.data = nil
 }
 
 // drop removes an item. Its memory is free when its last user has released it.

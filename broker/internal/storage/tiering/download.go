@@ -161,8 +161,8 @@ func (s *Service) loadChunks(run ...*item) {
 	first, last := run[0], run[len(run)-1]
 	d := s.download(first.name, first.chunk*chunkBytes, last.chunk*chunkBytes+last.size)
 	s.load(run, func(it *item) error {
-		if it.size == chunkBytes {
-			it.data = chunkBuffers.Get().(*[chunkBytes]byte)[:]
+		if it.pooled() {
+			it.data = chunkBuffers.Get().(*[chunkBytes]byte)[:it.size]
 		} else {
 			it.data = make([]byte, it.size)
 		}
@@ -182,20 +182,35 @@ type chunkReader struct {
 
 func (r *chunkReader) ReadAt(p []byte, pos int64) (n int, err error) {
 	for n < len(p) {
-		if pos >= r.size {
-			return n, io.EOF
-		}
-		chunk, within := pos/chunkBytes, pos%chunkBytes
-		if within == 0 && chunk > 0 { // a lookup rarely crosses into the next chunk; a consumer always does
-			r.runsLeft = r.s.loadRuns(r.name, r.size, chunk, 1+runsAhead)
-		}
-		it, err := r.s.cache.get(r.ctx, key{r.name, chunk}, chunkSize(chunk, r.size), func(it *item) { r.s.loadChunks(it) })
+		it, err := r.chunkAt(pos)
 		if err != nil {
 			return n, err
 		}
-		copied := copy(p[n:], it.data[within:])
+		copied := copy(p[n:], it.data[pos%chunkBytes:])
 		r.s.cache.release(it)
 		n, pos = n+copied, pos+int64(copied)
 	}
 	return n, nil
+}
+
+// Lend returns the bytes from a position to the end of its chunk, without a copy. They do not change until giveBack.
+func (r *chunkReader) Lend(pos int64) (data []byte, giveBack func(), err error) {
+	it, err := r.chunkAt(pos)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer r.s.cache.release(it)
+	return it.data[pos%chunkBytes : it.size : it.size], r.s.cache.lend(it), nil
+}
+
+// chunkAt returns the chunk with a position, which the caller releases.
+func (r *chunkReader) chunkAt(pos int64) (*item, error) {
+	if pos >= r.size {
+		return nil, io.EOF
+	}
+	chunk := pos / chunkBytes
+	if pos%chunkBytes == 0 && chunk > 0 { // a lookup rarely crosses into the next chunk; a consumer always does
+		r.runsLeft = r.s.loadRuns(r.name, r.size, chunk, 1+runsAhead)
+	}
+	return r.s.cache.get(r.ctx, key{r.name, chunk}, chunkSize(chunk, r.size), func(it *item) { r.s.loadChunks(it) })
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/partition/partitiontest"
+	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/proto/record/recordtest"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
@@ -69,6 +70,61 @@ func TestCacheStaysWithinItsLimit(t *testing.T) {
 	s.Close()
 	if s.cache.forget("o"); s.cache.used != 0 || s.cache.unread != 0 {
 		t.Errorf("an empty cache counts %d bytes, %d unread", s.cache.used, s.cache.unread)
+	}
+}
+
+// The cache has room for two chunks, so each lent one is dropped long before it is given back.
+func TestLentChunksAreNotReused(t *testing.T) {
+	store, content := storeWith(t, 8*chunkBytes-77)
+	s := newService(t, Config{Store: store, CacheBytes: 3 * chunkBytes})
+	r := chunkReader{ctx: t.Context(), s: s, name: "o", size: int64(len(content))}
+	var checks []func()
+	for pos := 5; pos < len(content); pos += chunkBytes {
+		data, giveBack, err := r.Lend(int64(pos))
+		_, giveBackAtOnce, again := r.Lend(int64(pos))
+		if err := errors.Join(err, again); err != nil || s.cache.usedBytes() > s.cache.limit {
+			t.Fatalf("the cache has %d bytes: %v", s.cache.usedBytes(), err)
+		}
+		giveBackAtOnce()
+		giveBackAtOnce()
+		checks = append(checks, func() {
+			if !bytes.Equal(data, content[pos:min(pos-5+chunkBytes, len(content))]) {
+				t.Errorf("the bytes lent at %d have changed", pos)
+			}
+			giveBack()
+		})
+	}
+	whole := make([]byte, len(content))
+	for _, check := range checks {
+		if _, err := r.ReadAt(whole, 0); err != nil || !bytes.Equal(whole, content) {
+			t.Fatalf("wrong bytes: %v", err)
+		}
+		check()
+	}
+	s.Close()
+	if s.cache.forget("o"); s.cache.used != 0 {
+		t.Errorf("an empty cache counts %d bytes", s.cache.used)
+	}
+}
+
+func TestLargeReadsReturnEveryBatch(t *testing.T) {
+	p := newSizedPartition(t, nil, 3*chunkBytes, 70, 100_000)
+	p.Start()
+	p.Eventually("the segments are evicted", func() bool { return p.replica.LocalStart() >= 55 })
+	for req := (partition.ReadRequest{MaxBytes: chunkBytes}); req.Offset < 55; {
+		res, err := p.replica.Read(t.Context(), req)
+		if err != nil || len(res.Batches) == 0 {
+			t.Fatalf("offset %d: %d batches: %v", req.Offset, len(res.Batches), err)
+		}
+		for _, batch := range res.Batches {
+			if h, err := record.ValidateStored(batch); err != nil || h.LastOffset() != req.Offset {
+				t.Fatalf("offset %d: %+v, %v", req.Offset, h, err)
+			}
+			req.Offset++
+		}
+		if res.Release != nil {
+			res.Release()
+		}
 	}
 }
 
