@@ -39,15 +39,20 @@ type decoder struct {
 	err     error
 
 	readable bool // write logical types as text
+	maxOut   int  // if positive, a second limit on out
 }
 
 func (d *decoder) run(root *node) error {
 	d.steps = format.PayloadSteps(len(d.in))
 	d.value(root, 0)
+	d.end()
+	return d.err
+}
+
+func (d *decoder) end() {
 	if len(d.in) > 0 {
 		d.fail(fmt.Errorf("%d bytes follow the value", len(d.in)))
 	}
-	return d.err
 }
 
 func (d *decoder) fail(err error) {
@@ -95,6 +100,14 @@ func (d *decoder) take(n int) (b []byte) {
 
 func (d *decoder) length() int { return int(d.integer("length", 0, math.MaxInt32)) }
 
+// content reads bytes, a string or a fixed.
+func (d *decoder) content(n *node) []byte {
+	if n.kind == "fixed" {
+		return d.take(n.size)
+	}
+	return d.take(d.length())
+}
+
 func (d *decoder) value(n *node, depth int) {
 	switch d.steps--; {
 	case d.steps < 0:
@@ -103,6 +116,8 @@ func (d *decoder) value(n *node, depth int) {
 		d.fail(format.ErrTooDeep)
 	case len(d.out) > format.MaxJSONBytes:
 		d.fail(format.ErrJSONTooLarge)
+	case d.maxOut > 0 && len(d.out) > d.maxOut:
+		d.fail(format.ErrTooMuchText)
 	}
 	switch {
 	case d.err != nil:
@@ -119,7 +134,7 @@ func (d *decoder) plain(n *node, depth int) {
 	case "null":
 		d.write("null")
 	case "boolean":
-		d.boolean()
+		d.write(strconv.FormatBool(d.boolean()))
 	case "int":
 		d.number(d.integer("int", math.MinInt32, math.MaxInt32))
 	case "long":
@@ -153,14 +168,15 @@ func (d *decoder) plain(n *node, depth int) {
 	}
 }
 
-func (d *decoder) boolean() {
+func (d *decoder) boolean() bool {
 	switch b := d.take(1); {
 	case d.err != nil:
 	case b[0] > 1:
 		d.fail(fmt.Errorf("boolean %d is out of range", b[0]))
 	default:
-		d.write(strconv.FormatBool(b[0] == 1))
+		return b[0] == 1
 	}
+	return false
 }
 
 func (d *decoder) number(v int64) {
@@ -184,10 +200,16 @@ func (d *decoder) float(v float64, bits int) {
 	}
 }
 
-func (d *decoder) text() {
-	if b := d.take(d.length()); !utf8.Valid(b) {
+func (d *decoder) utf8() []byte {
+	b := d.take(d.length())
+	if !utf8.Valid(b) {
 		d.fail(errors.New("the string is not valid UTF-8"))
-	} else if d.convert {
+	}
+	return b
+}
+
+func (d *decoder) text() {
+	if b := d.utf8(); d.convert {
 		d.out = format.AppendString(d.out, string(b))
 	}
 }
@@ -229,16 +251,30 @@ func (d *decoder) record(n *node, depth int) {
 	d.write("}")
 }
 
-// blocks reads an array or map. A block with a negative count also states its size in bytes.
+// blockHeader begins a block of an array or map. A block with a negative count also states its size in bytes, and any
+// other block gets the size -1.
+func (d *decoder) blockHeader() (count, size int) {
+	count = int(d.integer("block count", -math.MaxInt32, math.MaxInt32))
+	if count < 0 {
+		return -count, d.length()
+	}
+	return count, -1
+}
+
+// checkBlock ends a block. before is the length of the input after the block's header.
+func (d *decoder) checkBlock(before, size int) {
+	if size >= 0 && before-len(d.in) != size {
+		d.fail(errors.New("a block does not have its stated size"))
+	}
+}
+
+// blocks reads an array or map.
 func (d *decoder) blocks(n *node, depth int, opening, closing string) {
 	d.write(opening)
 	for separator := ""; d.err == nil; {
-		count, size := d.integer("block count", -math.MaxInt32, math.MaxInt32), -1
+		count, size := d.blockHeader()
 		if count == 0 {
 			break
-		}
-		if count < 0 {
-			count, size = -count, d.length()
 		}
 		before := len(d.in)
 		for ; count > 0 && d.err == nil; count-- {
@@ -250,9 +286,7 @@ func (d *decoder) blocks(n *node, depth int, opening, closing string) {
 			}
 			d.value(n.children[0], depth+1)
 		}
-		if size >= 0 && before-len(d.in) != size {
-			d.fail(errors.New("a block does not have its stated size"))
-		}
+		d.checkBlock(before, size)
 	}
 	d.write(closing)
 }

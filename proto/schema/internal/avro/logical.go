@@ -190,11 +190,7 @@ func readableText(n *node, d *decoder) (text string, ok bool) {
 	if n.kind == "int" || n.kind == "long" {
 		return n.logical.formatTemporal(d.integer(n.kind, math.MinInt64, math.MaxInt64))
 	}
-	size := n.size
-	if n.kind != "fixed" {
-		size = d.length()
-	}
-	switch b := d.take(size); {
+	switch b := d.content(n); {
 	case n.logical.isDecimal():
 		return formatDecimal(n.logical, b)
 	case n.logical.name == "duration":

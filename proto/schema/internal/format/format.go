@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/flotilla-log/flotilla/proto/schema/typed"
 )
 
 const (
@@ -40,6 +42,7 @@ type Schema interface {
 	Validate(payload []byte, indexes []int) error
 	ToJSON(payload []byte, indexes []int) ([]byte, error)
 	FromJSON(text []byte, indexes []int) ([]byte, error)
+	Decoder(indexes []int) (typed.Decoder, error)
 }
 
 // PayloadSteps returns how many steps the validation of a payload of the given size may take.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -145,7 +146,8 @@ func SortKeys(v any) {
 	}
 }
 
-// AppendJSON appends a tree without whitespace. Stored fingerprints depend on the exact output.
+// AppendJSON appends a tree without whitespace, and a map in it with sorted keys. Stored fingerprints depend on the
+// exact output.
 func AppendJSON(b []byte, v any) []byte {
 	switch v := v.(type) {
 	case *Object:
@@ -157,6 +159,8 @@ func AppendJSON(b []byte, v any) []byte {
 			b = AppendJSON(append(AppendString(b, key), ':'), v.Values[key])
 		}
 		return append(b, '}')
+	case map[string]any:
+		return AppendJSON(b, &Object{Keys: slices.Sorted(maps.Keys(v)), Values: v})
 	case []any:
 		b = append(b, '[')
 		for i, item := range v {

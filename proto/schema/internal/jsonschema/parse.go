@@ -188,12 +188,17 @@ func (l *loader) find(location string) (text string) {
 	return text
 }
 
+// text returns the text of the schema or of a reference, or "".
+func (l *loader) text(location string) string {
+	if location == baseURL {
+		return l.schema.text
+	}
+	return l.find(location)
+}
+
 // Load returns the schema or one of its references.
 func (l *loader) Load(location string) (any, error) {
-	text := l.find(location)
-	if location == baseURL {
-		text = l.schema.text
-	}
+	text := l.text(location)
 	if text == "" {
 		return nil, errors.New("not among the schema's references")
 	}

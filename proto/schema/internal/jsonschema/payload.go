@@ -86,6 +86,11 @@ func (s *Schema) Validate(payload []byte, _ []int) error {
 	if err != nil {
 		return err
 	}
+	return s.validate(value, len(payload))
+}
+
+// validate checks the value of a document that has the given size.
+func (s *Schema) validate(value any, size int) (err error) {
 	v := s.idle.Swap(nil)
 	if v == nil {
 		v, _ = s.spare.Get().(*validator)
@@ -95,7 +100,7 @@ func (s *Schema) Validate(payload []byte, _ []int) error {
 			return err
 		}
 	}
-	err = v.validate(value, len(payload))
+	err = v.validate(value, size)
 	if !s.idle.CompareAndSwap(nil, v) {
 		s.spare.Put(v)
 	}

@@ -188,12 +188,17 @@ func (s *Schema) ToJSON(payload []byte, indexes []int) ([]byte, error) {
 	if err := s.Validate(payload, indexes); err != nil {
 		return nil, err
 	}
-	value := dynamicpb.NewMessage(m)
 	types := &anyResolver{linker.ResolverFromFile(s.file), maxAnyBytes / (len(payload) + 1)}
-	if err := (proto.UnmarshalOptions{Resolver: types}).Unmarshal(payload, value); err != nil {
+	return toJSON(m, payload, protojson.MarshalOptions{Resolver: types})
+}
+
+// toJSON converts a valid message.
+func toJSON(m message, payload []byte, options protojson.MarshalOptions) ([]byte, error) {
+	value := dynamicpb.NewMessage(m)
+	if err := (proto.UnmarshalOptions{Resolver: options.Resolver}).Unmarshal(payload, value); err != nil {
 		return nil, err
 	}
-	text, err := protojson.MarshalOptions{Resolver: types}.Marshal(value)
+	text, err := options.Marshal(value)
 	if err != nil {
 		return nil, err
 	}

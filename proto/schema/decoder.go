@@ -1,0 +1,63 @@
+package schema
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/flotilla-log/flotilla/proto/schema/typed"
+)
+
+// Decoder returns a decoder of payloads in the format's own encoding. indexes selects a Protobuf message.
+//
+// The decoder's type is at most 32 levels deep, and has deeper parts as JSON text. Decoder returns ErrPayload if the
+// message does not exist, or if the type would consist of more than 10,000 types.
+//
+// Decode returns ErrPayload for whatever Validate refuses. It also does so for a value that its type cannot hold, such
+// as a decimal beyond its precision, and for a payload that expands to too many values or too much text.
+func (s *Schema) Decoder(indexes []int) (_ typed.Decoder, err error) {
+	defer classify(ErrPayload, &err)
+	inner, err := s.parsed.Decoder(indexes)
+	if err != nil {
+		return nil, err
+	}
+	return decoder{inner}, nil
+}
+
+// JSONDecoder returns a decoder of JSON text. Its type equals that of Decoder. It reads what FromMixedJSON does, also
+// after a byte order mark. So a field that an Avro or Protobuf schema lacks is an error.
+func (s *Schema) JSONDecoder(indexes []int) (typed.Decoder, error) {
+	inner, err := s.Decoder(indexes)
+	if err != nil {
+		return nil, err
+	}
+	return jsonDecoder{inner, s, slices.Clone(indexes)}, nil
+}
+
+// decoder classifies the errors of a format's decoder.
+type decoder struct{ typed.Decoder }
+
+func (d decoder) Decode(payload []byte) (_ typed.Value, err error) {
+	defer classify(ErrPayload, &err)
+	v, err := d.Decoder.Decode(payload)
+	if err != nil {
+		return typed.Value{}, err
+	}
+	return v, nil
+}
+
+// jsonDecoder converts JSON text to the format's own encoding first.
+type jsonDecoder struct {
+	typed.Decoder
+	schema  *Schema
+	indexes []int
+}
+
+func (d jsonDecoder) Decode(text []byte) (_ typed.Value, err error) {
+	payload := bytes.TrimPrefix(text, []byte("\uFEFF"))
+	if d.schema.typ != JSON {
+		if payload, err = d.schema.FromMixedJSON(payload, d.indexes); err != nil {
+			return typed.Value{}, err
+		}
+	}
+	return d.Decoder.Decode(payload)
+}
