@@ -13,6 +13,7 @@ import (
 func (b *Broker) openBackups(context.Context) error {
 	b.backups = backup.New(b.route, backup.Config{
 		Store: b.objects, Now: b.cfg.Seams.Now, View: b.view, CreateTopic: b.topics.CreateTopic, Modules: b.modules,
+		TempDir: b.cfg.DataDir,
 	})
 	if b.cfg.RestoreFrom != "" && b.objects == nil {
 		return fmt.Errorf("%w: --restore-from needs --object-store", ErrConfig)

@@ -55,7 +55,8 @@ func (o *Object) Checkpoint(r io.ReaderAt) ([]byte, error) {
 	return b, nil
 }
 
-// ReadBatches is Log.ReadBatches within the object.
+// ReadBatches is Log.ReadBatches within the object. If r has a method Lend(pos int64) (data []byte, giveBack func(),
+// err error), a large read returns its batches from that memory, and its Release gives the memory back.
 func (o *Object) ReadBatches(r io.ReaderAt, from, limit record.Offset, maxBytes int) (record.Read, error) {
 	s := o.seg
 	if from < s.header.nextOffset || from >= s.next {
@@ -63,7 +64,7 @@ func (o *Object) ReadBatches(r io.ReaderAt, from, limit record.Offset, maxBytes 
 	}
 	br := batchReader{p: place{seg: s, upper: s.points.upper(limit, s.end)}, file: r, at: s.points.byOffset(from),
 		from: from, collector: collector{limit: limit, maxBytes: maxBytes, res: record.Read{Next: from}}}
-	res, err := br.collect()
+	res, err := br.collectLent()
 	return res, objectReadError(err)
 }
 
