@@ -44,7 +44,7 @@ func (b *builder) removeSnapshots(ids []int64) error {
 	b.Statistics = slices.DeleteFunc(b.Statistics, func(f StatisticsFile) bool { return gone[f.SnapshotID] })
 	b.PartitionStatistics = slices.DeleteFunc(b.PartitionStatistics,
 		func(f PartitionStatisticsFile) bool { return gone[f.SnapshotID] })
-	// The earlier entries go too. A query for a time in a gap of the log would get a snapshot that was not current then.
+	// The earlier entries go too. A query for a time in a gap of the log would get the wrong snapshot.
 	for i, entry := range slices.Backward(b.SnapshotLog) {
 		if gone[entry.SnapshotID] {
 			b.SnapshotLog = b.SnapshotLog[i+1:]

@@ -72,7 +72,7 @@ func checkVersion(data []byte) error {
 	case head.Version == nil:
 		return errors.New("the format version is missing")
 	case *head.Version != Version:
-		return fmt.Errorf("%w: its version is %d, and Flotilla writes version %d", ErrUnsupported, *head.Version, Version)
+		return fmt.Errorf("%w: its version is %d, not %d", ErrUnsupported, *head.Version, Version)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ type Catalog interface {
 	Create(context.Context, Definition) (*Table, error)
 	// Commit applies all updates or none. It never retries after a conflict.
 	Commit(context.Context, Commit) (*Table, error)
-	// Drop removes the entry and leaves the files. Dropping a missing table succeeds.
+	// Drop removes the entry and leaves the files, though SeaweedFS deletes them. Dropping a missing table succeeds.
 	Drop(context.Context) error
 }
 

@@ -79,7 +79,7 @@ func RemoveSnapshots(ids []int64) Update {
 }
 
 // SetSchema adds a schema, gives it the next schema ID, and makes it the current one. If the table has an equal schema,
-// the catalog uses that one's ID.
+// the catalog may use that one's ID, so take the ID from the committed table.
 func SetSchema(base *Metadata, s *iceberg.Schema, lastColumnID int) []Update {
 	return []Update{
 		{Action: addSchema, Schema: schemaWithID(s, base.nextSchemaID()), LastColumnID: &lastColumnID},
@@ -88,7 +88,7 @@ func SetSchema(base *Metadata, s *iceberg.Schema, lastColumnID int) []Update {
 }
 
 // SetSpec adds a partition spec, gives it the next spec ID, and makes it the default. If the table has an equal spec,
-// the catalog uses that one's ID.
+// the catalog may use that one's ID, so take the ID from the committed table.
 func SetSpec(base *Metadata, spec iceberg.PartitionSpec) []Update {
 	return []Update{
 		{Action: addSpec, Spec: new(specWithID(spec, base.nextSpecID()))},

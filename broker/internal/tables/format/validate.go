@@ -42,7 +42,8 @@ func (m *Metadata) validateSchemas() error {
 			return err
 		}
 		if highest > m.LastColumnID {
-			return fmt.Errorf("schema %d has the field ID %d, but the last column ID is %d", s.ID, highest, m.LastColumnID)
+			return fmt.Errorf("schema %d has the field ID %d, but the last column ID is %d",
+				s.ID, highest, m.LastColumnID)
 		}
 	}
 	if !seen[m.CurrentSchemaID] {

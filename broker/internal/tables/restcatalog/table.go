@@ -1,0 +1,133 @@
+package restcatalog
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"strconv"
+	"sync/atomic"
+
+	"github.com/flotilla-log/flotilla/broker/internal/tables/format"
+)
+
+// Table returns the entry for one table. The namespace has one level.
+func (c *Client) Table(namespace, name string) format.Catalog {
+	return &table{client: c, namespace: namespace, name: name}
+}
+
+type table struct {
+	client          *Client
+	namespace, name string
+	// refs has only the refs of the last answer, for format.KeepRetention.
+	refs atomic.Pointer[format.Metadata]
+}
+
+func (t *table) namespacePath() string { return "/namespaces/" + escape(t.namespace) }
+
+func (t *table) path() string { return t.namespacePath() + "/tables/" + escape(t.name) }
+
+func (t *table) call(ctx context.Context, method, path string, request, result any) error {
+	if err := cmp.Or(checkName(t.namespace), checkName(t.name)); err != nil {
+		return err
+	}
+	return t.client.call(ctx, method, path, request, result)
+}
+
+// fetch sends a request whose answer is the table.
+func (t *table) fetch(ctx context.Context, method, path string, request any) (*format.Table, error) {
+	var result struct {
+		MetadataLocation string          `json:"metadata-location"`
+		Metadata         json.RawMessage `json:"metadata"`
+	}
+	if err := t.call(ctx, method, path, request, &result); err != nil {
+		return nil, err
+	}
+	m, err := format.ParseMetadata(result.Metadata)
+	if err != nil {
+		return nil, err
+	}
+	t.refs.Store(&format.Metadata{Refs: m.Refs})
+	return &format.Table{MetadataLocation: result.MetadataLocation, Metadata: m}, nil
+}
+
+// wrap names the table, and translates the catalog's refusals.
+func (t *table) wrap(doing string, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case isMissing(err):
+		err = fmt.Errorf("%w: %w", format.ErrNoTable, err)
+	case statusOf(err) == http.StatusConflict:
+		err = fmt.Errorf("%w: %w", format.ErrConflict, err)
+	}
+	return fmt.Errorf("%s the table %s.%s: %w", doing, t.namespace, t.name, err)
+}
+
+func (t *table) Load(ctx context.Context) (*format.Table, error) {
+	loaded, err := t.fetch(ctx, http.MethodGet, t.path(), nil)
+	return loaded, t.wrap("loading", err)
+}
+
+func (t *table) Create(ctx context.Context, d format.Definition) (*format.Table, error) {
+	created, err := t.create(ctx, d)
+	return created, t.wrap("creating", err)
+}
+
+func (t *table) create(ctx context.Context, d format.Definition) (*format.Table, error) {
+	// SeaweedFS answers the creation of an existing table with success.
+	err := t.call(ctx, http.MethodGet, t.path(), nil, nil)
+	if err == nil {
+		return nil, fmt.Errorf("%w: it exists already", format.ErrConflict)
+	}
+	if !isMissing(err) {
+		return nil, err
+	}
+	if err := t.createNamespace(ctx); err != nil {
+		return nil, err
+	}
+	properties := map[string]string{format.VersionProperty: strconv.Itoa(format.Version)}
+	maps.Copy(properties, d.Properties)
+	return t.fetch(ctx, http.MethodPost, t.namespacePath()+"/tables", map[string]any{
+		"name": t.name, "schema": d.Schema, "partition-spec": d.Spec, "properties": properties, "stage-create": false,
+	})
+}
+
+// createNamespace comes before the table's creation, and not after its failure. In SeaweedFS, that failure leaves a
+// folder that prevents the namespace's creation.
+func (t *table) createNamespace(ctx context.Context) error {
+	request := map[string]any{"namespace": []string{t.namespace}, "properties": struct{}{}}
+	err := t.call(ctx, http.MethodPost, "/namespaces", request, nil)
+	if err == nil || statusOf(err) == http.StatusConflict {
+		return nil
+	}
+	// A user who may not create namespaces can still use one that exists.
+	getErr := t.call(ctx, http.MethodGet, t.namespacePath(), nil, nil)
+	if getErr == nil || statusOf(err) == http.StatusForbidden && statusOf(getErr) == http.StatusForbidden {
+		return nil
+	}
+	return fmt.Errorf("creating its namespace: %w", err)
+}
+
+func (t *table) Commit(ctx context.Context, c format.Commit) (*format.Table, error) {
+	if refs := t.refs.Load(); refs != nil {
+		c = format.KeepRetention(refs, c)
+	}
+	committed, err := t.fetch(ctx, http.MethodPost, t.path(), map[string]any{
+		"identifier":   map[string]any{"namespace": []string{t.namespace}, "name": t.name},
+		"requirements": append([]format.Requirement{}, c.Requirements...),
+		"updates":      append([]format.Update{}, c.Updates...),
+	})
+	return committed, t.wrap("committing to", err)
+}
+
+func (t *table) Drop(ctx context.Context) error {
+	err := t.wrap("dropping", t.call(ctx, http.MethodDelete, t.path()+"?purgeRequested=false", nil, nil))
+	if errors.Is(err, format.ErrNoTable) {
+		return nil
+	}
+	return err
+}
