@@ -78,7 +78,7 @@ func (t *table) Create(ctx context.Context, d format.Definition) (*format.Table,
 }
 
 func (t *table) create(ctx context.Context, d format.Definition) (*format.Table, error) {
-	// SeaweedFS answers the creation of an existing table with success.
+	// Catalogs differ in how they answer the creation of an existing table.
 	err := t.call(ctx, http.MethodGet, t.path(), nil, nil)
 	if err == nil {
 		return nil, fmt.Errorf("%w: it exists already", format.ErrConflict)
