@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/convert"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/format"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/settings"
@@ -24,6 +25,8 @@ type Config struct {
 	OrphanAge time.Duration
 	// MaintainEvery is the least time between two attempts to merge files. 0: ten minutes.
 	MaintainEvery time.Duration
+	// Panics turns a panic into a failure that is retried.
+	Panics *panics.Reporter
 }
 
 // Cluster is the cluster, as the committer of one table sees it. Its errors are temporary.

@@ -24,7 +24,7 @@ type Position struct {
 type RecordID struct {
 	Offset record.Offset `json:"offset"`
 	Epoch  int32         `json:"epoch"`
-	// Digest covers the timestamp, the key and the value.
+	// Digest covers the timestamp, the key and the value. For a batch that cannot be read, it is the batch's CRC.
 	Digest uint32 `json:"digest"`
 }
 
@@ -40,13 +40,24 @@ type Request struct {
 	Schema   *iceberg.Schema       `json:"schema"`
 	Spec     iceberg.PartitionSpec `json:"spec"`
 
+	// Refused lists types for which the table cannot evolve. Their records become error rows.
+	Refused []Refusal `json:"refused,omitempty"`
+
 	From []From `json:"from"`
-	// Strict is set if the positions come from another cluster. A record that is gone then counts as a mismatch.
+	// Strict is set if the positions come from another cluster. A record that is gone then counts as a mismatch. The
+	// ranges have the epochs of this cluster's logs, and CheckOnly moves no position.
 	Strict bool `json:"strict,omitempty"`
 	// CheckOnly compares the positions with the logs, and converts nothing. A position without a record moves to the
 	// start of the log, or with AtEnd to its last stable offset.
 	CheckOnly bool `json:"check_only,omitempty"`
 	AtEnd     bool `json:"at_end,omitempty"`
+}
+
+// Refusal is a need that the committer has found incompatible with the table.
+type Refusal struct {
+	// Type is the result of Fingerprint.
+	Type   string `json:"type"`
+	Reason string `json:"reason"`
 }
 
 // From is where the conversion of a partition begins.
@@ -69,7 +80,7 @@ type Range struct {
 	Partition int32         `json:"partition"`
 	First     record.Offset `json:"first"`
 	To        Position      `json:"to"`
-	// More is set if the partition had further stable records.
+	// More is set if the partition had further stable records, or if the call ended before its turn.
 	More bool `json:"more,omitempty"`
 
 	Rows      int64 `json:"rows,omitempty"`
@@ -78,6 +89,8 @@ type Range struct {
 	LastError string `json:"last_error,omitempty"`
 	// Missed counts the offsets that the log had deleted before they were converted.
 	Missed int64 `json:"missed,omitempty"`
+	// MissedTo is the offset after them. They begin at First.
+	MissedTo record.Offset `json:"missed_to,omitempty"`
 
 	// Problem says why the conversion ended early. It will be retried.
 	Problem string `json:"problem,omitempty"`

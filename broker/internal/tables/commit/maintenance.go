@@ -1,0 +1,142 @@
+package commit
+
+import (
+	"context"
+	"errors"
+	"hash/crc32"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/format"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/maintain"
+)
+
+const (
+	// maintenanceMax bounds one task of maintenance, and so the time by which it delays a round.
+	maintenanceMax = 5 * time.Minute
+	// mergesEndAfter is how long after the last data commit there may be something new to merge. maintain.Compact merges
+	// more once a partition has had no new file for an hour.
+	mergesEndAfter = 90 * time.Minute
+)
+
+// upkeep says which maintenance is due. Its times are those of Config.Now.
+type upkeep struct {
+	mergeAt, expireAt, orphansAt time.Time
+	// merged is set if there was nothing to merge, and nothing will be before the next data commit.
+	merged bool
+	// commitFailed is set if the last attempt at a data commit has failed.
+	commitFailed bool
+}
+
+func (c *committer) mayMaintain() bool {
+	return c.table != nil && c.pending == nil && c.stopped == "" && !c.suspended
+}
+
+// maintain runs one task that is due. The tasks take turns with the rounds.
+func (c *committer) maintain(ctx context.Context) {
+	if !c.src.Settings.Maintenance {
+		c.mergeProblem, c.expiryProblem, c.orphanProblem = problem{}, problem{}, problem{}
+		return
+	}
+	now := c.Now()
+	if c.mergeAt.IsZero() {
+		c.mergeAt, c.orphansAt = now.Add(c.MaintainEvery), c.nextOrphanTime(now)
+	}
+	switch {
+	case !now.Before(c.orphansAt):
+		if c.runTask(ctx, "removing orphan files", &c.orphanProblem, c.removeOrphans) {
+			c.orphansAt = c.nextOrphanTime(c.Now())
+		}
+	case c.expiryDue(now):
+		if c.runTask(ctx, "expiring snapshots", &c.expiryProblem, c.expire) {
+			c.expireAt = c.Now().Add(c.MaintainEvery)
+		}
+	case !c.merged && !now.Before(c.mergeAt):
+		if c.runTask(ctx, "merging files", &c.mergeProblem, c.merge) {
+			c.mergeAt = c.Now().Add(c.MaintainEvery)
+		}
+	}
+}
+
+// nextOrphanTime returns the next of the times that are a quarter of OrphanAge apart. They depend only on the table, so
+// restarts do not postpone them, and tables do not all list their files at once.
+func (c *committer) nextOrphanTime(now time.Time) time.Time {
+	period := max(c.OrphanAge/4, 1)
+	phase := period / 1024 * time.Duration(crc32.ChecksumIEEE([]byte(c.table.Metadata.UUID))%1024)
+	return now.Add(-phase).Truncate(period).Add(period + phase)
+}
+
+// expiryDue reports whether a table has been idle for so long that all its earlier snapshots can expire. Until then,
+// data commits expire them.
+func (c *committer) expiryDue(now time.Time) bool {
+	m, retention := c.table.Metadata, c.src.Settings.SnapshotRetention
+	head := m.Current()
+	if head == nil || len(m.Snapshots) == 1 || now.Before(c.expireAt) {
+		return false
+	}
+	idle := now.Sub(time.UnixMilli(head.TimestampMs))
+	return idle > max(retention, 2*c.src.Settings.CommitEvery) && len(maintain.Expire(m, retention, now)) > 0
+}
+
+// runTask runs a task on the current version of the table. It returns false if another table has the worker.
+func (c *committer) runTask(ctx context.Context, name string, outcome *problem,
+	task func(context.Context, maintain.Config) error,
+) bool {
+	if c.Budget.Maintaining() {
+		return false
+	}
+	// The table is loaded without the worker, so that an outage of its catalog does not hold up other tables.
+	err := c.reload(ctx)
+	if err == nil {
+		worker := c.Budget.Maintainer()
+		if worker == nil {
+			return false
+		}
+		defer worker.Release()
+		limited, cancel := context.WithTimeout(ctx, maintenanceMax)
+		defer cancel()
+		cfg := maintain.Config{Files: worker.Files(c.files), Now: c.Now, MemoryBytes: worker.MemoryBytes(),
+			FileBytes: worker.FileBytes(), Pace: worker.Pace}
+		err = c.Panics.Call(panics.Background, c.src.Topic, func() error { return task(limited, cfg) })
+	}
+	if ctx.Err() != nil || errors.Is(err, errSuspended) {
+		return false
+	}
+	// A feature that only maintenance cannot handle is no reason to stop the commits.
+	if ends(err) && c.noteStop(err) {
+		return false
+	}
+	if errors.Is(err, format.ErrConflict) {
+		err = nil
+	}
+	if outcome.set(failed(name, err)) {
+		c.Logger.Warn("the maintenance of a table has failed", "topic", c.src.Topic, "task", name, "error", err)
+	}
+	return true
+}
+
+func (c *committer) removeOrphans(ctx context.Context, cfg maintain.Config) error {
+	deleted, err := maintain.RemoveOrphans(ctx, cfg, c.table, c.OrphanAge)
+	c.Logger.Debug("removed orphan files", "topic", c.src.Topic, "files", deleted)
+	return err
+}
+
+func (c *committer) expire(ctx context.Context, _ maintain.Config) error {
+	return c.alter(ctx, func(m *format.Metadata) []format.Update {
+		return maintain.Expire(m, c.src.Settings.SnapshotRetention, c.Now())
+	})
+}
+
+func (c *committer) merge(ctx context.Context, cfg maintain.Config) error {
+	began := c.Now()
+	cfg.Warn = func(err error) { c.Logger.Warn("some files cannot be merged", "topic", c.src.Topic, "error", err) }
+	snapshot, err := maintain.Compact(ctx, cfg, c.table.Metadata)
+	if err != nil {
+		return err
+	}
+	if snapshot == nil {
+		c.merged = began.Sub(time.UnixMilli(c.progress.CommittedMs)) > mergesEndAfter
+		return nil
+	}
+	return c.commit(ctx, format.AddSnapshot(*snapshot), began)
+}
