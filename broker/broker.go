@@ -57,6 +57,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/storage/ownership"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/storageadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/tiering"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/restcatalog"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy/tenantlimit"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
@@ -196,6 +197,8 @@ type Broker struct {
 	storage *storageadmin.Admin
 
 	tiering *tiering.Service // nil without an object store
+
+	icebergCatalog *restcatalog.Client // nil: the built-in one
 
 	files *journal.FS // with the replicas' directories
 

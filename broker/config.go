@@ -347,7 +347,7 @@ type Seams struct {
 	BeforeTask func(task, subject string)
 	// RetentionEvery is how often the leader of a partition looks for segments to remove; 0: 30 s.
 	RetentionEvery time.Duration
-	// ObjectStore replaces the store that Config.ObjectStore names.
+	// ObjectStore replaces the store that Config.ObjectStore names. The URIs of tables then begin with memory://store.
 	ObjectStore objectstore.Store
 	// OwnerEvery is how often brokers check the ownership of the object store; 0: 10 s, or 1 s with FastGossip.
 	OwnerEvery time.Duration

@@ -1,13 +1,21 @@
 package broker
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"math"
+	"net/url"
+	"path"
 	"regexp"
+	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/recordschemas"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/restcatalog"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/tablesmodule"
 )
 
 // DefaultIcebergNamespace is the namespace of the tables, unless IcebergConfig names another.
@@ -68,4 +76,82 @@ var errNoIcebergCatalog = errors.New("a warehouse, authentication or CA file req
 func (c IcebergConfig) external() restcatalog.Config {
 	return restcatalog.Config{URL: c.Catalog, Warehouse: c.Warehouse, Auth: c.Auth, CredentialsFile: c.CredentialsFile,
 		OAuth2URL: c.OAuth2URL, Scope: c.Scope, Region: c.Region, Service: c.Service, CAFile: c.CAFile}
+}
+
+// openIcebergCatalog sends no request, so that a broker starts while the catalog is down.
+func (b *Broker) openIcebergCatalog(context.Context) error {
+	if b.cfg.Iceberg.Catalog == "" {
+		return nil
+	}
+	client, err := restcatalog.New(b.cfg.Iceberg.external())
+	if err != nil {
+		return fmt.Errorf("opening the Iceberg catalog: %w", err)
+	}
+	b.icebergCatalog, b.closers = client, append(b.closers, client.Close)
+	return nil
+}
+
+// seamRoot is the URI of Seams.ObjectStore.
+const seamRoot = "memory://store"
+
+func (b *Broker) tablesConfig(registry recordschemas.Registry) tablesmodule.Config {
+	c, seams := &b.cfg.Iceberg, &b.cfg.Seams
+	storage := tablesmodule.Storage{Store: b.objects, Root: seamRoot, Fence: b.fence}
+	if seams.ObjectStore == nil {
+		storage.Root = b.cfg.ObjectStore.engineURI()
+	}
+	if seams.ObjectStore == nil && !strings.HasPrefix(storage.Root, "file:") {
+		storage.OpenBucket = b.openOtherBucket
+	}
+	return tablesmodule.Config{Storage: storage, Registry: registry, Catalog: b.icebergCatalog, Namespace: c.Namespace,
+		Cores: c.Cores, MemoryBytes: cmp.Or(c.MemoryBytes, b.plan().Tables, memlimit.TablesMax),
+		OrphanAge: seams.TableOrphanAge, MaintainEvery: seams.TableMaintainEvery}
+}
+
+func (b *Broker) openOtherBucket(uri string) (objectstore.Store, func(), error) {
+	other, err := b.cfg.ObjectStore.withBucket(uri)
+	if err != nil {
+		return nil, nil, err
+	}
+	return other.open(b.cfg.Memory.LimitBytes)
+}
+
+// azureSuffix ends the host names by which query engines know the accounts of Azure.
+const azureSuffix = ".dfs.core.windows.net"
+
+// engineURI returns the URI by which query engines know a valid store, or "" if there is none. They do not decode
+// escapes in paths, so it has none.
+func (c ObjectStoreConfig) engineURI() string {
+	u, err := url.Parse(c.URL)
+	if err != nil || c.URL == "" {
+		return ""
+	}
+	authority, prefix := u.Host, strings.Trim(u.Path, "/")
+	switch u.Scheme {
+	case "file":
+		return "file://" + path.Clean(u.Path)
+	case "azblob":
+		container, rest, _ := strings.Cut(prefix, "/")
+		u.Scheme, authority, prefix = "abfss", container+"@"+u.Host+azureSuffix, rest
+	}
+	return strings.TrimSuffix(u.Scheme+"://"+authority+"/"+prefix, "/")
+}
+
+// withBucket returns the configuration of another bucket of the same service. uri is SCHEME://AUTHORITY, with the
+// scheme of engineURI. On Azure, the account is part of the endpoint and the credentials, so it must be the same.
+func (c ObjectStoreConfig) withBucket(uri string) (ObjectStoreConfig, error) {
+	u, err := url.Parse(c.URL)
+	if err != nil {
+		return c, errors.New("the object store's URL is invalid")
+	}
+	_, authority, _ := strings.Cut(uri, "://")
+	c.URL = u.Scheme + "://" + authority
+	if u.Scheme == "azblob" {
+		container, host, _ := strings.Cut(authority, "@")
+		if account, _, _ := strings.Cut(host, "."); account != u.Host {
+			return c, fmt.Errorf("it is not in the object store's account %s", u.Host)
+		}
+		c.URL = "azblob://" + u.Host + "/" + container
+	}
+	return c, c.Validate()
 }

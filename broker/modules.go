@@ -16,6 +16,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/recovery/reconcile"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas/schemasmodule"
 	"github.com/flotilla-log/flotilla/broker/internal/streams/streamsmodule"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/tablesmodule"
 	"github.com/flotilla-log/flotilla/partition"
 )
 
@@ -24,13 +25,15 @@ import (
 var newModules = func(b *Broker) []module.Module {
 	seams := &b.cfg.Seams
 	messaging := mqmodule.New(b.callMessagingSeams)
+	registry := schemasmodule.New()
 	return []module.Module{
 		keysmodule.New(),
-		schemasmodule.New(),
+		registry,
 		messaging,
 		mqttmodule.New(messaging),
 		pulsarmodule.New(seams.PulsarDelayedMax),
 		streamsmodule.New(seams.StreamInterval, seams.StreamHotRecords),
+		tablesmodule.New(func() tablesmodule.Config { return b.tablesConfig(registry.Registry()) }),
 		readersmodule.New(),
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/storage"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/state"
 	"github.com/flotilla-log/flotilla/broker/internal/testkit/countermodule"
 	"github.com/flotilla-log/flotilla/broker/internal/testkit/inspect"
 )
@@ -110,5 +111,17 @@ func TestModuleStopsBeforeItsReplicasAndClosesAfterThem(t *testing.T) {
 	want := []string{"open", "start", "flush with the replica", "stop with the replica", "close"}
 	if !slices.Equal(r.steps, want) {
 		t.Errorf("the steps are %q, want %q", r.steps, want)
+	}
+}
+
+func TestClientsCannotWriteTheStateOfTables(t *testing.T) {
+	c := startOne(t, objectstore.NewMemory(1), "")
+	for _, w := range []api.ObjectWrite{state.Kind.Put("orders", state.Table{}), state.Kind.Delete("orders"),
+		state.Removals.Put("files/x", state.Removal{}), state.TenantRemovals.Put("x", state.Removal{})} {
+		err := c.Broker(1).AlterBroker(t.Context(), api.AlterBrokerRequest{Broker: api.NoBroker,
+			Objects: []api.ObjectWrite{w}})
+		if api.CodeOf(err) != api.CodeInvalidRequest {
+			t.Errorf("%s: %v", w.Kind, err)
+		}
 	}
 }

@@ -49,6 +49,7 @@ func (b *Broker) Start(ctx context.Context) error {
 		b.openAudit,
 		b.openTracing,
 		b.openBucket,
+		b.openIcebergCatalog,
 		b.listen,
 		// What a crash left in the journal goes into the replicas' files before anybody reads them.
 		b.openJournal,

@@ -37,6 +37,7 @@ var referenceSections = []struct{ title, pattern string }{
 	{"Integrity", `damage|replica_|index_repairs|digest_|diverge|scrub_`},
 	{"Object store and backups", `tiered_|object_store_|backup_`},
 	{"Mirrors", `mirror_`},
+	{"Iceberg tables", `table_`},
 	{"Tenants", `tenant_`},
 	{"The broker process", `ready|build_info|memory_|recovered_panics|suspended_tasks`},
 }
@@ -65,6 +66,7 @@ func describeAll(t *testing.T) []described {
 	s.LookAtPulsarPolicies(nil, nil)
 	s.LookAtPulsarTransactions(nil, nil, nil, nil)
 	s.LookAtStorage(nil)
+	s.LookAtTables(nil)
 	s.LookAtTenants(nil)
 	s.LoadMoves()
 	descs := make(chan *prometheus.Desc)

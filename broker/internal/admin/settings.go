@@ -207,6 +207,11 @@ func (ad *Admin) AlterBroker(ctx context.Context, req api.AlterBrokerRequest) er
 	if slices.ContainsFunc(req.Objects, func(w api.ObjectWrite) bool { return w.Kind == account.Kind.Name }) {
 		return api.Errorf(api.CodeInvalidRequest, "the tags and permissions of users are no settings of the cluster")
 	}
+	for _, w := range req.Objects {
+		if catalog.IsPrivate(w.Kind) {
+			return api.Errorf(api.CodeInvalidRequest, "only brokers write the objects of kind %s", w.Kind)
+		}
+	}
 	if req.Set, err = metadata.StoredSettings(req.Set, ad.node.Level()); err != nil {
 		return err
 	}

@@ -22,6 +22,8 @@ type Kind[T any] struct {
 	CountMax int
 	// BytesMax bounds an encoded value. 0: 16 KiB.
 	BytesMax int
+	// Private marks a kind of the cluster that only brokers write. Clients cannot, and mirrors do not copy it.
+	Private bool
 	// Validate checks a value before it is proposed. It may be nil.
 	Validate func(*T) error
 	// Traits returns the effect of a value on its owner. It may be nil.
@@ -33,6 +35,7 @@ type kind struct {
 	scope              Scope
 	since              feature.Level
 	countMax, bytesMax int
+	private            bool
 	validate           func(value []byte) error
 	traits             func(value []byte) Traits
 }
@@ -46,8 +49,14 @@ func Register[T any](k Kind[T]) *Kind[T] {
 		panic(fmt.Sprintf("catalog: kind %q needs a unique name, a scope and a feature level", k.Name))
 	}
 	kinds[k.Name] = &kind{scope: k.Scope, since: k.Since, countMax: cmp.Or(k.CountMax, 1000),
-		bytesMax: cmp.Or(k.BytesMax, 16<<10), validate: k.validate, traits: k.traits}
+		bytesMax: cmp.Or(k.BytesMax, 16<<10), private: k.Private, validate: k.validate, traits: k.traits}
 	return &k
+}
+
+// IsPrivate reports whether the kind with a name is Private.
+func IsPrivate(kind string) bool {
+	k := kinds[kind]
+	return k != nil && k.private
 }
 
 func (k *Kind[T]) validate(value []byte) error {
@@ -90,6 +99,9 @@ func (k *Kind[T]) Get(list Objects, name string) (Entry[T], error) {
 
 // Version returns the version that Get would return, without decoding the object.
 func (k *Kind[T]) Version(list Objects, name string) uint64 { return list.get(k.Name, name).Version }
+
+// Stored returns the objects of this kind, sorted by name, without decoding them.
+func (k *Kind[T]) Stored(list Objects) Objects { return list.ofKind(k.Name) }
 
 // List decodes the objects of this kind, sorted by name.
 func (k *Kind[T]) List(list Objects) ([]Entry[T], error) {

@@ -24,6 +24,7 @@ const (
 	MQTTSession        Kind = "mqtt-session"
 	MQTTShared         Kind = "mqtt-shared-subscription"
 	StreamConsumer     Kind = "stream-consumer"
+	IcebergTable       Kind = "iceberg-table"
 )
 
 // naming says what the name of a reader is.
@@ -102,6 +103,9 @@ var kinds = map[Kind]kindInfo{
 	MQTTShared: {"MQTT shared subscription", "mqtt", MQTTShared, ownName, describeCluster, nil},
 
 	StreamConsumer: {"stream consumer", "amqp", StreamConsumer, ownName, describeTopic, nil},
+
+	IcebergTable: {"Iceberg table", "iceberg", IcebergTable, topicName, describeTopic,
+		map[Action][]permission{Pause: {configureTopic}, Resume: {configureTopic}}},
 }
 
 // Title names the kind in a sentence.

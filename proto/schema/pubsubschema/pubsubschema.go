@@ -41,7 +41,16 @@ func OfBinary(header func(name string) []byte) (subject string, version int32, o
 	if string(header(EncodingHeader)) != Binary {
 		return "", 0, false
 	}
-	version, ok = Version(string(header(RevisionHeader)))
+	return Of(header)
+}
+
+// Of is OfBinary for a message in any encoding.
+func Of(header func(name string) []byte) (subject string, version int32, ok bool) {
+	revision := header(RevisionHeader)
+	if revision == nil {
+		return "", 0, false
+	}
+	version, ok = Version(string(revision))
 	subject = Subject(string(header(NameHeader)))
 	return subject, version, ok && subject != "" && len(subject) <= nameBytesMax && utf8.ValidString(subject)
 }

@@ -131,6 +131,12 @@ func isAccount(k kind, name string) bool {
 	return k == clusterObjectKind && json.Unmarshal([]byte(name), &n) == nil && n.Kind == account.Kind.Name
 }
 
+// isPrivate reports whether an item is a catalog object that each cluster keeps for itself.
+func isPrivate(k kind, name string) bool {
+	var n objectName
+	return k == clusterObjectKind && json.Unmarshal([]byte(name), &n) == nil && catalog.IsPrivate(n.Kind)
+}
+
 // concernsClients reports whether a cluster-wide setting shapes what applications see. The others concern a cluster's
 // own replicas and machines, or would delete records of topics that are not mirrored. A mirrored topic gets the
 // source's retention and cleanup policy as settings of its own.
@@ -166,7 +172,7 @@ func (sc scope) covers(k key) bool {
 	switch {
 	case kind == topicObjectKind:
 		return sc.topics[topicOf(name)]
-	case sc.topics != nil:
+	case sc.topics != nil, isPrivate(kind, name):
 		return false
 	case tenant != tenancy.Default:
 		return kind != settingKind && tenant.Valid() && sc.tenants(tenant)
@@ -215,7 +221,7 @@ func (sc scope) clusterItems(s *metadata.State) []item {
 	return all
 }
 
-// objectsOf leaves out the objects that are written through settings, which a mirror copies as such.
+// objectsOf leaves out private objects, and those that are written through settings, which a mirror copies as such.
 func objectsOf(s *metadata.State, owner catalog.Owner) (all []item) {
 	for _, w := range s.Catalog.Of(owner).Copy() {
 		all = append(all, objectItem(objectName{owner.Name, w.Kind, w.Name}, w.Value))

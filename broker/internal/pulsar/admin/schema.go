@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/avro"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/stored"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 )
 
@@ -30,8 +31,7 @@ const (
 	typeAutoConsume    = 21
 )
 
-// typeProperty is the property of a registered version that has its Pulsar type.
-const typeProperty = "pulsar.type"
+const typeProperty = stored.TypeProperty
 
 // Schema is a schema in Pulsar's form.
 type Schema struct {

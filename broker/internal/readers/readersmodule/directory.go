@@ -19,7 +19,7 @@ const mqttTopicsMax = 8
 
 // kindsOutsidePartitions are the kinds of readers that a survey of the partitions' leaders never finds.
 var kindsOutsidePartitions = []readers.Kind{readers.ConsumerGroup, readers.KinesisConsumer, readers.MQTTSession,
-	readers.MQTTShared, readers.StreamConsumer}
+	readers.MQTTShared, readers.StreamConsumer, readers.IcebergTable}
 
 // FindReaders implements readers.Operations. It makes one call to each leader, however many topics there are.
 func (m *Service) FindReaders(ctx context.Context, req readers.FindRequest) (d readers.Directory, _ error) {
@@ -46,6 +46,7 @@ func (m *Service) FindReaders(ctx context.Context, req readers.FindRequest) (d r
 	}
 	m.addKinesisConsumers(ctx, &d, topics, req.Filter)
 	m.addMQTTSessions(ctx, &d, topics, req.Filter)
+	m.addTables(ctx, &d, topics, req.Filter)
 	return d, nil
 }
 

@@ -29,6 +29,7 @@ const (
 // each reader. Scrapes and the history only read the last survey. Surveys run on the goroutine of run.
 type gauges struct {
 	survey  *survey
+	service *Service
 	router  module.DeadLetterRouter
 	metrics *metrics.Set
 	wanted  chan struct{}             // a value ends the pause of an unattended broker
@@ -171,6 +172,9 @@ func (g *gauges) measure(ctx context.Context, attended bool) *surveyed {
 			sample.AcksPerSecond = readers.Unknown
 		}
 		out.samples[keyOf(s.Topic(r.Topic), kind, name)] = sample
+	}
+	if attended {
+		out.Readers = append(out.Readers, g.service.tableBacklogs(ctx, topics)...)
 	}
 	return out
 }

@@ -5,6 +5,7 @@
 //	alter.go   how an action finds its reader
 //	groups.go  consumer groups, and the members of share groups
 //	queues.go  queues and their subscriptions
+//	tables.go  Iceberg tables in the directory and the gauges
 //	survey.go  how a broker asks the leaders of partitions for backlogs
 //	leader.go  how a leader answers
 //	gauges.go  the backlogs in the metrics
@@ -42,7 +43,7 @@ func (m *Module) Open(h *module.Host) {
 	core := []module.ReaderSource{queueSource{h, m.survey}, groupSource{h.Groups}}
 	m.service = &Service{host: h, route: h.Route, survey: m.survey, tracing: make(chan struct{}, tracesAtOnce),
 		sources: append(core, h.Modules.ReaderSources()...)}
-	m.gauges = &gauges{survey: m.survey, router: h.Modules.DeadLetterRouter, metrics: h.Metrics,
+	m.gauges = &gauges{survey: m.survey, service: m.service, router: h.Modules.DeadLetterRouter, metrics: h.Metrics,
 		wanted: make(chan struct{}, 1)}
 	h.Metrics.LookAtBacklogs(m.gauges.look)
 	m.history = &recorder{route: h.Route, metrics: h.Metrics, gauges: m.gauges,

@@ -52,6 +52,9 @@ func (*Module) Close() {}
 // Operations returns the interfaces of package schemas. Mirrors find their links.SchemaFollower in it too.
 func (m *Module) Operations() any { return m.registry }
 
+// Registry is for other modules, from Open on. It checks no ACLs.
+func (m *Module) Registry() *store.Registry { return m.registry }
+
 // Validates implements module.Validator.
 func (*Module) Validates(t *metadata.Topic) bool { return validate.Enabled(t) }
 

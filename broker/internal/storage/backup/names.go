@@ -13,7 +13,7 @@ import (
 const Latest = "latest"
 
 const (
-	manifestPrefix = "backups/"
+	manifestPrefix = objectstore.BackupsPrefix
 	idTime         = "20060102-150405"
 )
 

@@ -13,6 +13,9 @@ const (
 	nameBytesMax  = 512
 )
 
+// BackupsPrefix begins the names of the manifests of all clusters' backups.
+const BackupsPrefix = "backups/"
+
 // ClusterPrefix begins the names of a cluster's objects.
 func ClusterPrefix(clusterID string) string { return clusterID + "/" }
 
@@ -22,6 +25,9 @@ func OwnerName(clusterID string) string { return ClusterPrefix(clusterID) + "own
 // ChallengeName names the object that a starting broker overwrites to make a running owner renew the owner object. Its
 // content is random.
 func ChallengeName(clusterID string) string { return ClusterPrefix(clusterID) + "challenge" }
+
+// TablesPrefix begins the names of the files of a cluster's tables in the built-in catalog.
+func TablesPrefix(clusterID string) string { return ClusterPrefix(clusterID) + "tables/" }
 
 // TopicPrefix begins the names of a topic's objects.
 func TopicPrefix(clusterID string, topicID [16]byte) string {

@@ -84,7 +84,7 @@ func (a *Admin) countStored(
 			continue
 		}
 		objects++
-		if !strings.HasPrefix(o.Name, prefix+"backup/") {
+		if !strings.HasPrefix(o.Name, prefix+"backup/") && !strings.HasPrefix(o.Name, objectstore.TablesPrefix(clusterID)) {
 			tieredBytes += o.Size
 		}
 		if tieredBytes >= enough {

@@ -16,16 +16,21 @@ const TablesMax = 1000
 // Kind has one object for each table, with the stored name of its topic. The cluster owns the objects, because a table
 // outlasts its topic.
 var Kind = catalog.Register(catalog.Kind[Table]{Name: "iceberg.table", Scope: catalog.ClusterScope,
-	Since: feature.Tables, CountMax: TablesMax, BytesMax: 256 << 10})
+	Since: feature.Tables, CountMax: TablesMax, BytesMax: 256 << 10, Private: true})
 
 // Table is a stored format.
 type Table struct {
+	// ID is random. It tells this object from those that the same topic name has before and after a drop.
+	ID        string `json:"id,omitempty"`
+	CreatedMs int64  `json:"created_ms,omitempty"`
 	// ClusterID and TopicID, in hexadecimal, say whose offsets these are. A restored cluster finds another ClusterID.
 	ClusterID string `json:"cluster_id"`
 	TopicID   string `json:"topic_id"`
 	// Next has the next offset of each partition. A partition without an entry has committed nothing.
 	Next []record.Offset `json:"next,omitempty"`
 
+	// External is set if the table is in an external catalog.
+	External bool `json:"external,omitempty"`
 	// Pointer is the URI of the current metadata file, if the table is in the built-in catalog.
 	Pointer   string `json:"pointer,omitempty"`
 	TableUUID string `json:"table_uuid,omitempty"`
@@ -40,6 +45,65 @@ type Table struct {
 	CommittedMs int64  `json:"committed_ms,omitempty"`
 
 	Problem string `json:"problem,omitempty"`
-	Stopped string `json:"stopped,omitempty"`
-	Paused  bool   `json:"paused,omitempty"`
+	// ProblemSinceMs is the time since which there has been some Problem.
+	ProblemSinceMs int64  `json:"problem_since_ms,omitempty"`
+	Stopped        string `json:"stopped,omitempty"`
+	Paused         bool   `json:"paused,omitempty"`
+	// Resumes counts the resumptions, so that an earlier committer cannot stop the table again.
+	Resumes int64 `json:"resumes,omitempty"`
+
+	// DeleteWithTopic is the topic's setting, which is gone when it is needed.
+	DeleteWithTopic bool `json:"delete_with_topic,omitempty"`
+	// Replaces says where another cluster has its built-in table of this topic. It is cleared, and FromStart is set, once
+	// the log is known to have all the rows of that table. FromStart overrides iceberg.start.
+	Replaces  string `json:"replaces,omitempty"`
+	FromStart bool   `json:"from_start,omitempty"`
+
+	// Takeover and Upstream let the committer continue an external table that another cluster has written: any other
+	// one, or the source of the topic's mirror. Both are cleared once the table names this cluster.
+	Takeover bool  `json:"takeover,omitempty"`
+	Upstream Owner `json:"upstream,omitzero"`
+	// MirrorEpoch is the epoch of the topic's mirror when Upstream was set.
+	MirrorEpoch uint64 `json:"mirror_epoch,omitempty"`
+}
+
+// Entry is a decoded object of Kind.
+type Entry = catalog.Entry[Table]
+
+// Exists reports whether a catalog is known to have had the table.
+func (t *Table) Exists() bool { return t.Pointer != "" || t.TableUUID != "" }
+
+// Owner returns the topic whose table this is.
+func (t *Table) Owner() Owner { return Owner{t.ClusterID, t.TopicID} }
+
+// Owner identifies a topic across clusters. TopicID is in hexadecimal. A table's progress property has both fields.
+type Owner struct {
+	ClusterID string `json:"cluster_id"`
+	TopicID   string `json:"topic_id"`
+}
+
+// Removals has the dropped tables whose catalog entries or files may still exist.
+var Removals = catalog.Register(catalog.Kind[Removal]{Name: "iceberg.removal", Scope: catalog.ClusterScope,
+	Since: feature.Tables, CountMax: TablesMax, Private: true})
+
+// TenantRemovals has the removals that are due once a tenant is deleted, by Table.ID. That deletion takes the tenant's
+// objects of Kind with it.
+var TenantRemovals = catalog.Register(catalog.Kind[Removal]{Name: "iceberg.tenant-removal",
+	Scope: catalog.ClusterScope, Since: feature.Tables, CountMax: 2 * TablesMax, Private: true})
+
+// Removal is a stored format.
+type Removal struct {
+	// ClusterID is the cluster that has decided it. A restored cluster forgets the removals of the original.
+	ClusterID string `json:"cluster_id"`
+	// Topic is the stored name.
+	Topic     string `json:"topic"`
+	DroppedMs int64  `json:"dropped_ms,omitempty"`
+	KeepFiles bool   `json:"keep_files,omitempty"`
+	// Location is empty for an external table until the catalog has shown that it belongs to Owner.
+	Location string `json:"location,omitempty"`
+
+	External bool `json:"external,omitempty"`
+	// Owner, and TableUUID unless it is empty, identify an external table.
+	Owner     Owner  `json:"owner,omitzero"`
+	TableUUID string `json:"table_uuid,omitempty"`
 }

@@ -15,11 +15,13 @@ func registerIceberg(fs *pflag.FlagSet, c *broker.IcebergConfig) {
 	fs.StringVar(&c.Auth, "iceberg-catalog-auth", "",
 		"authentication at that catalog: none, token, oauth2 or sigv4; empty: none")
 	fs.StringVar(&c.CredentialsFile, "iceberg-catalog-credentials", "",
-		"file with the token, with CLIENT:SECRET for oauth2, or with AWS keys for sigv4")
+		"file with the token, CLIENT:SECRET for oauth2 or AWS keys for sigv4; auto: sigv4 with workload identity")
 	fs.StringVar(&c.OAuth2URL, "iceberg-catalog-oauth2-url", "", "token endpoint for oauth2; empty: the catalog's own")
 	fs.StringVar(&c.Scope, "iceberg-catalog-scope", "", "scope for oauth2; empty: catalog")
-	fs.StringVar(&c.Region, "iceberg-catalog-region", "", "signing region for sigv4")
-	fs.StringVar(&c.Service, "iceberg-catalog-service", "", "signing name for sigv4, such as glue or s3tables")
+	fs.StringVar(&c.Region, "iceberg-catalog-region", "",
+		"signing region for sigv4; empty: the one in an AWS host's name, or us-east-1")
+	fs.StringVar(&c.Service, "iceberg-catalog-service", "",
+		"signing name for sigv4, such as glue; empty: the one in an AWS host's name, or execute-api")
 	fs.StringVar(&c.CAFile, "iceberg-catalog-ca", "", "CA certificates of that catalog; empty: those of the system")
 	fs.StringVar(&c.Namespace, "iceberg-namespace", broker.DefaultIcebergNamespace,
 		"namespace of the tables; those of a tenant are in NAMESPACE_TENANT")

@@ -1,0 +1,262 @@
+// Package recordschemas finds the schemas of a topic's records in the registry of its tenant.
+//
+//	resolver.go  how a record names its schema
+//	lookup.go    the questions to the registry, and for how long their answers hold
+package recordschemas
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/stored"
+	"github.com/flotilla-log/flotilla/broker/internal/schemas"
+	"github.com/flotilla-log/flotilla/broker/internal/schemas/payloads"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/convert"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/settings"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/proto/schema"
+	"github.com/flotilla-log/flotilla/proto/schema/pubsubschema"
+	"github.com/flotilla-log/flotilla/proto/schema/schemaid"
+	"github.com/flotilla-log/flotilla/proto/schema/typed"
+)
+
+// Registry answers with every change that returned before the call, or fails.
+type Registry interface {
+	schemas.Registry
+	schemas.Resolver
+}
+
+// Config describes the records of one request.
+type Config struct {
+	Registry Registry
+	// Topic is the stored name, and Settings are the topic's.
+	Topic    string
+	Settings map[string]string
+	Mode     settings.Mode
+	// Subject is that of settings.Table.
+	Subject string
+	// Reads counts the reads of the log that have returned. An answer that a registration can change holds only for the
+	// records that were read before the question.
+	Reads func() int64
+}
+
+// Resolver implements convert.Schemas.
+type Resolver struct {
+	cfg    Config
+	tenant tenancy.Key
+	// ownSubject is TOPIC-value. It selects the context of IDs, and has the schemas of Pulsar's producers.
+	ownSubject string
+
+	loaded      map[ref]*loaded
+	loadedBytes int
+	current     current
+}
+
+// New returns a Resolver that has asked nothing yet.
+func New(cfg Config) *Resolver {
+	tenant, topic := tenancy.Split(cfg.Topic)
+	return &Resolver{cfg: cfg, tenant: tenant, ownSubject: topic + "-value", loaded: map[ref]*loaded{}}
+}
+
+// undecodable wraps convert.ErrUndecodable without its text, which would be the same in every error row.
+type undecodable struct{ error }
+
+func (undecodable) Is(target error) bool { return target == convert.ErrUndecodable }
+
+// Decoder implements convert.Schemas.
+func (r *Resolver) Decoder(ctx context.Context, rec *record.Record) (typed.Decoder, []byte, error) {
+	if reads := r.cfg.Reads(); reads != r.current.reads {
+		r.current = current{reads: reads}
+	}
+	if r.cfg.Mode == settings.Latest {
+		d, err := r.latest(ctx)
+		return d, rec.Value, err
+	}
+	header := func(name string) []byte {
+		value, _ := rec.Header(name)
+		return value
+	}
+	if subject, version, ok := pubsubschema.Of(header); ok {
+		d, err := r.revision(ctx, ref{subject: subject, version: version}, string(header(payloads.EncodingHeader)))
+		return d, rec.Value, err
+	}
+	if version, ok := stored.SubjectVersion(rec); ok {
+		d, err := r.pulsar(ctx, version)
+		return d, rec.Value, err
+	}
+	idHeader := header(schemaid.ValueHeader)
+	if idHeader != nil || r.cfg.Settings[api.PubSubSchema] == "" {
+		return r.byID(ctx, rec.Value, idHeader)
+	}
+	d, err := r.byTopicSchema(ctx, rec.Value)
+	if !errors.Is(err, convert.ErrUndecodable) {
+		return d, rec.Value, err
+	}
+	if _, unframed := schemaid.Parse(rec.Value, nil); unframed != nil {
+		return nil, nil, err
+	}
+	return r.byID(ctx, rec.Value, nil)
+}
+
+// byID serves the records of Confluent's serializers.
+func (r *Resolver) byID(ctx context.Context, value, header []byte) (typed.Decoder, []byte, error) {
+	frame, err := schemaid.Parse(value, header)
+	if err != nil {
+		return nil, nil, undecodable{err}
+	}
+	s, err := r.load(ctx, ref{id: frame.ID})
+	if err != nil {
+		return nil, nil, err
+	}
+	payload, indexes, err := frame.Payload(s.parsed != nil && s.parsed.Type() == schema.Protobuf)
+	if err != nil {
+		return nil, nil, undecodable{err}
+	}
+	d, err := s.decoder(false, indexes)
+	return d, payload, err
+}
+
+// revision serves a message whose Pub/Sub schema is known.
+func (r *Resolver) revision(ctx context.Context, of ref, encoding string) (typed.Decoder, error) {
+	s, err := r.load(ctx, of)
+	if err != nil {
+		return nil, err
+	}
+	return s.decoder(encoding != payloads.Binary, nil)
+}
+
+// byTopicSchema serves a record that another protocol has written to a topic with a Pub/Sub schema. Like validation, it
+// takes the newest revision that accepts the value.
+func (r *Resolver) byTopicSchema(ctx context.Context, value []byte) (typed.Decoder, error) {
+	revisions, err := r.topicRevisions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	encoding := cmp.Or(r.cfg.Settings[api.PubSubEncoding], payloads.JSON)
+	var newest error
+	for _, revision := range revisions {
+		s, err := r.load(ctx, revision)
+		if err != nil && !errors.Is(err, convert.ErrUndecodable) {
+			return nil, err
+		}
+		if err == nil {
+			err = s.unusable
+		}
+		if err == nil {
+			err = payloads.Check(s.parsed, encoding, value)
+		}
+		if err == nil {
+			return s.decoder(encoding != payloads.Binary, nil)
+		}
+		newest = cmp.Or(newest, err)
+	}
+	newest = cmp.Or(newest, errNoRevision)
+	return nil, undecodable{fmt.Errorf("schema %s: %w", r.cfg.Settings[api.PubSubSchema], newest)}
+}
+
+var errNoRevision = errors.New("it has no revision that the topic accepts")
+
+// pulsar serves a message of a Pulsar producer with a schema. The types JSON and PROTOBUF have Avro definitions too.
+func (r *Resolver) pulsar(ctx context.Context, version int32) (typed.Decoder, error) {
+	s, err := r.load(ctx, ref{subject: r.ownSubject, version: version})
+	if err != nil {
+		return nil, err
+	}
+	switch s.pulsarType {
+	case "", "AVRO":
+		return s.decoder(false, nil)
+	case "JSON":
+		return s.decoder(true, nil)
+	case "STRING":
+		return textDecoder{}, nil
+	}
+	return nil, undecodable{fmt.Errorf("tables have no columns for Pulsar schemas of the type %.40s", s.pulsarType)}
+}
+
+// textDecoder reads Pulsar's type STRING.
+type textDecoder struct{}
+
+var textType = &typed.Type{Kind: typed.String}
+
+func (textDecoder) Type() *typed.Type { return textType }
+
+func (textDecoder) Decode(payload []byte) (typed.Value, error) {
+	if !utf8.Valid(payload) {
+		return typed.Value{}, fmt.Errorf("%w: the text is not UTF-8", schema.ErrPayload)
+	}
+	return typed.Value{Bytes: payload}, nil
+}
+
+// latest returns no convert.ErrUndecodable, because a new version can repair every failure.
+func (r *Resolver) latest(ctx context.Context) (typed.Decoder, error) {
+	if r.current.latest != nil {
+		return r.current.latest, nil
+	}
+	subject := cmp.Or(r.cfg.Subject, r.ownSubject)
+	version, err := r.latestVersion(ctx, subject)
+	if isAbsent(err) {
+		return nil, fmt.Errorf("iceberg.mode=latest needs a schema in the subject %q, which has none: register one, "+
+			"or name another subject in %s", subject, settings.SubjectKey)
+	}
+	var s *loaded
+	if err == nil {
+		s, err = r.load(ctx, version)
+	}
+	if err == nil {
+		r.current.latest, err = s.decoder(true, nil)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the latest schema of the subject %q cannot be used: %v", subject, err)
+	}
+	return r.current.latest, nil
+}
+
+// decodersMax bounds the decoders of one schema. Only Protobuf schemas have more than two.
+const decodersMax = 64
+
+// loaded is a schema that the registry has.
+type loaded struct {
+	ref ref
+	// parsed is nil if unusable says why.
+	parsed     *schema.Schema
+	unusable   error
+	pulsarType string
+	decoders   []decoderFor
+}
+
+type decoderFor struct {
+	json    bool
+	indexes []int
+	decoder typed.Decoder
+}
+
+// decoder returns the decoder of JSON text, or of the schema's own encoding. Its errors are permanent.
+func (s *loaded) decoder(json bool, indexes []int) (typed.Decoder, error) {
+	if s.unusable != nil {
+		return nil, s.unusable
+	}
+	for _, d := range s.decoders {
+		if d.json == json && slices.Equal(d.indexes, indexes) {
+			return d.decoder, nil
+		}
+	}
+	build := s.parsed.Decoder
+	if json {
+		build = s.parsed.JSONDecoder
+	}
+	d, err := build(indexes)
+	if err != nil {
+		return nil, undecodable{fmt.Errorf("%s: %w", s.ref, err)}
+	}
+	if len(s.decoders) == decodersMax {
+		s.decoders = slices.Delete(s.decoders, 0, 1)
+	}
+	s.decoders = append(s.decoders, decoderFor{json, indexes, d})
+	return d, nil
+}
