@@ -87,6 +87,15 @@ func avroName(name string) string {
 	return b.String()
 }
 
+func (l *layout) decimals() (n int) {
+	for _, field := range l.partition {
+		if _, ok := field.Type.(iceberg.DecimalType); ok {
+			n++
+		}
+	}
+	return n
+}
+
 func (l *layout) encode(f format.DataFile) (iceberg.DataFile, error) {
 	partition := make(map[int]any, len(l.partition))
 	for _, field := range l.partition {

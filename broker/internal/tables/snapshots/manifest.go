@@ -30,6 +30,10 @@ func newManifestWriter(m *format.Metadata, specID int, snapshotID int64) (*manif
 	if err != nil {
 		return nil, err
 	}
+	if l.decimals() > 1 {
+		// iceberg-go gives the Avro types of all decimals one name, which a schema may define only once.
+		return nil, fmt.Errorf("partition spec %d has more than one decimal field, which is not supported", specID)
+	}
 	w := &manifestWriter{layout: l}
 	w.avro, err = iceberg.NewManifestWriter(formatVersion, &w.buf, l.spec, l.schema, snapshotID)
 	if err != nil {
@@ -72,5 +76,24 @@ func (w *manifestWriter) upload(ctx context.Context, fs format.Files) (iceberg.M
 	if err := fs.Create(ctx, uri, w.buf.Bytes()); err != nil {
 		return nil, fmt.Errorf("write the manifest %s: %w", uri, err)
 	}
-	return manifest, nil
+	return withEmptyBounds(manifest), nil
+}
+
+// withEmptyBounds repairs the partition summaries of a new manifest. iceberg-go serializes the empty string as nil,
+// which becomes a null bound. Readers take that to mean that all values are null, and skip the manifest.
+func withEmptyBounds(m iceberg.ManifestFile) iceberg.ManifestFile {
+	summaries := m.Partitions()
+	for _, s := range summaries {
+		for _, bound := range []*[]byte{s.LowerBound, s.UpperBound} {
+			if bound != nil && *bound == nil {
+				*bound = []byte{}
+			}
+		}
+	}
+	return iceberg.NewManifestFile(m.Version(), m.FilePath(), m.Length(), m.PartitionSpecID(), m.SnapshotID()).
+		SequenceNum(m.SequenceNum(), m.MinSequenceNum()).
+		AddedFiles(m.AddedDataFiles()).AddedRows(m.AddedRows()).
+		ExistingFiles(m.ExistingDataFiles()).ExistingRows(m.ExistingRows()).
+		DeletedFiles(m.DeletedDataFiles()).DeletedRows(m.DeletedRows()).
+		Partitions(summaries).Build()
 }
