@@ -24,8 +24,8 @@
 //
 // # Invariants
 //
-//  1. Each committed record is exactly one row. Leaders read only below the last stable offset, and skip aborted records
-//     and markers. A record that cannot be decoded is a row with an error.
+//  1. Each committed record is exactly one row. Leaders read only below the last stable offset, and skip aborted
+//     records and markers. A record that cannot be decoded is a row with an error.
 //  2. The table alone says how far it is. A property has the cluster ID, the topic ID and each partition's position,
 //     and changes in the commit that adds the files. Snapshot summaries would not survive other programs' maintenance.
 //  3. A result is accepted only if each of its ranges begins at the pending position, and pending files are committed
@@ -41,8 +41,8 @@
 //     fenced clusters and unpromoted mirrors do not commit.
 //  7. An outage of the registry, the catalog, the store or a broker is retried, and makes no error rows. No producer
 //     waits for the committer. While files are pending for a failed commit, nothing more is converted.
-//  8. Maintenance changes no row and no position, and its failure delays no more than one round. It deletes a file
-//     only at OrphanAge, and no commit is sent with a file that is older than a quarter of that.
+//  8. Maintenance changes no row and no position, and its failure stops no commit. It deletes a file only at
+//     OrphanAge, and no commit is sent with a file that is older than a quarter of that.
 package commit
 
 import (

@@ -95,7 +95,8 @@ func TestStartGapsAndGrowth(t *testing.T) {
 			w.pass(interval)
 			w.expectRows(append(first, "0/4 e", "1/0 f")...)
 			m, _ := w.table()
-			if gaps := m.Properties[GapsProperty]; gaps != `[{"partition":0,"from":2,"to":4}]` || w.published().Missed != 2 {
+			gaps := m.Properties[GapsProperty]
+			if gaps != `[{"partition":0,"from":2,"to":4}]` || w.published().Missed != 2 {
 				w.Errorf("the gaps are %s, and the progress is %+v", gaps, w.published())
 			}
 		})
@@ -352,6 +353,7 @@ func TestReasonsToStop(t *testing.T) {
 	setProgress := func(value string) func(*world) {
 		return func(w *world) { w.change(format.SetProperties(map[string]string{ProgressProperty: value})) }
 	}
+	unmark := func(w *world) { w.change(format.RemoveProperties(ProgressProperty)) }
 	rollBack := func(w *world) {
 		m, _ := w.table()
 		w.change(format.SetRef(format.MainBranch, format.Ref{SnapshotID: *m.Current().ParentID, Type: format.Branch}))
@@ -365,10 +367,11 @@ func TestReasonsToStop(t *testing.T) {
 		"replaced": {func(w *world) {
 			m, _ := w.table()
 			w.check(w.house.Catalog.Drop(w.Context()))
-			_, err := w.house.Catalog.Create(w.Context(), format.Definition{Schema: m.Schema(), Properties: m.Properties})
+			same := format.Definition{Schema: m.Schema(), Properties: m.Properties}
+			_, err := w.house.Catalog.Create(w.Context(), same)
 			w.check(err)
 		}, "replaced the table", false},
-		"no property":             {func(w *world) { w.change(format.RemoveProperties(ProgressProperty)) }, "another program", false},
+		"no property":             {unmark, "another program", false},
 		"malformed":               {setProgress(`{"version":1,"positions":[[1,2]]}`), "cannot be read", false},
 		"later version":           {setProgress(`{"version":2,"positions":"new"}`), "later release", false},
 		"another topic":           {func(w *world) { w.src.TopicID[0]++ }, "earlier topic", false},
@@ -480,7 +483,8 @@ func TestMaintenance(t *testing.T) {
 func TestFailingMaintenanceStopsNoCommit(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		w.cfg.MaintainEvery = time.Minute
-		w.src.Settings.Mode, w.src.Settings.Maintenance, w.src.Settings.SnapshotRetention = settings.Raw, true, time.Second
+		w.src.Settings.Mode = settings.Raw
+		w.src.Settings.Maintenance, w.src.Settings.SnapshotRetention = true, time.Second
 		w.onCatalog = func(c *format.Commit, call tableCall) (*format.Table, error) {
 			if c != nil && slices.ContainsFunc(c.Updates, func(u format.Update) bool {
 				return u.SnapshotIDs != nil || u.Snapshot != nil && u.Snapshot.Summary["operation"] == "replace"

@@ -31,8 +31,8 @@ type Config struct {
 
 // Cluster is the cluster, as the committer of one table sees it. Its errors are temporary.
 type Cluster interface {
-	// Source describes the topic. It fails while nothing may be committed: in a fenced cluster, on an unpromoted mirror,
-	// during a recovery, and while the table is stopped or paused. The result is current, not cached.
+	// Source describes the topic. It fails while nothing may be committed: in a fenced cluster, on an unpromoted
+	// mirror, during a recovery, and while the table is stopped or paused. The result is current, not cached.
 	Source(context.Context) (Source, error)
 	// Idle reports whether the partitions have no stable record at or after these offsets. It reaches neither the
 	// catalog nor the store.

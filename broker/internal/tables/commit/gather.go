@@ -88,7 +88,8 @@ func (c *committer) ask(ctx context.Context, req convert.Request, at []position,
 	from := map[int32][]convert.From{}
 	for _, partition := range partitions {
 		if leader := c.src.Leaders[partition]; leader >= 0 {
-			from[leader] = append(from[leader], convert.From{Partition: partition, Position: convert.Position(at[partition])})
+			next := convert.From{Partition: partition, Position: convert.Position(at[partition])}
+			from[leader] = append(from[leader], next)
 		} else if leaderless == nil {
 			leaderless = partial(fmt.Sprintf("partition %d", partition), errors.New("it has no leader"))
 		}
@@ -121,7 +122,8 @@ func validate(req *convert.Request, result *convert.Result) error {
 	for i, r := range result.Ranges {
 		from := req.From[i]
 		if r.Partition != from.Partition || r.First != from.Position.Next {
-			return fmt.Errorf("the result does not begin at offset %d of partition %d", from.Position.Next, from.Partition)
+			return fmt.Errorf("the result does not begin at offset %d of partition %d",
+				from.Position.Next, from.Partition)
 		}
 		countable := min(r.Rows, r.ErrorRows, r.Missed) >= 0 && r.Rows <= int64(r.To.Next-r.First)
 		if !r.To.Valid() || !countable {

@@ -14,8 +14,8 @@ import (
 const (
 	// maintenanceMax bounds one task of maintenance, and so the time by which it delays a round.
 	maintenanceMax = 5 * time.Minute
-	// mergesEndAfter is how long after the last data commit there may be something new to merge. maintain.Compact merges
-	// more once a partition has had no new file for an hour.
+	// mergesEndAfter is how long after the last data commit there may be something new to merge. maintain.Compact
+	// merges more once a partition has had no new file for an hour.
 	mergesEndAfter = 90 * time.Minute
 )
 

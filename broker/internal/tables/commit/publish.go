@@ -123,7 +123,6 @@ func (c *committer) publish(ctx context.Context) {
 		return
 	}
 	c.published = &p
-	c.src.TableUUID = cmp.Or(p.TableUUID, c.src.TableUUID) // so that refresh notices a drop that follows at once
 	if c.stopped != "" {
 		// The cluster has the stop now, and Source fails until an operator acts. The next round starts afresh.
 		c.tableState, c.report = tableState{}, report{suspended: true}

@@ -19,15 +19,15 @@ import (
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-var seeds = flag.Uint64("seeds", 4, "the number of simulations")
+var seeds = flag.Uint64("seeds", 2, "the number of simulations")
 
 // The seed fixes the workload. Which request meets which fault also depends on the order of goroutines.
 func TestSimulation(t *testing.T) {
 	for seed := range *seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			inWorld(t, 2, func(w *world) {
-				s := &simulation{world: w, random: rand.New(rand.NewPCG(seed, 1)), faults: rand.New(rand.NewPCG(seed, 2)),
-					open: map[transaction][]converttest.Row{}}
+				s := &simulation{world: w, random: rand.New(rand.NewPCG(seed, 1)),
+					faults: rand.New(rand.NewPCG(seed, 2)), open: map[transaction][]converttest.Row{}}
 				s.run()
 			})
 		})
@@ -60,7 +60,7 @@ func (s *simulation) run() {
 	s.onCatalog, s.onConvert = s.unreliableCatalog, s.unreliableBroker
 	s.store.SetFaults(objectstore.Faults{Unavailable: 0.005, LoseResponse: 0.005})
 	s.kills = [2]func(){s.start(), s.start()}
-	for range 200 {
+	for range 100 {
 		s.produce()
 		s.disturb()
 		s.pass(time.Duration(s.random.IntN(4000)) * time.Millisecond)

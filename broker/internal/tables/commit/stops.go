@@ -51,8 +51,9 @@ func stopForeign(p *progress, src *Source) error {
 		return stopf("The table has the records of an earlier topic of this name, with the ID %s. To begin a new "+
 			"table, run `flotilla table drop`.", p.TopicID)
 	}
-	return stopf("The cluster %.64s has written the table, from a topic with the ID %s. If this topic is a copy of that "+
-		"one and that cluster no longer writes, run `flotilla table resume`. %s", p.ClusterID, p.TopicID, orDrop)
+	return stopf("The cluster %.64s has written the table, from a topic with the ID %s. If this topic is a copy of "+
+		"that one and that cluster no longer writes, run `flotilla table resume`. %s",
+		p.ClusterID, p.TopicID, orDrop)
 }
 
 func stopPartitions(table, topic int) error {
@@ -61,14 +62,15 @@ func stopPartitions(table, topic int) error {
 }
 
 func stopRolledBack(sequence int64) error {
-	return stopf("Another program has rolled the table back, so it lacks rows that will not be written again. Make the "+
-		"snapshot with the sequence number %d, or a descendant of it, the current one, %s", sequence, thenResume)
+	return stopf("Another program has rolled the table back, so it lacks rows that will not be written again. Make "+
+		"the snapshot with the sequence number %d, or a descendant of it, the current one, %s",
+		sequence, thenResume)
 }
 
 func stopMismatch(r *convert.Range) error {
 	s := stopf("The table does not match partition %d: %.512s. A restore or a recovery has changed the log, and going "+
-		"on could skip or repeat records. To begin a new table, run `flotilla table drop`. If the log has these records "+
-		"again, run `flotilla table resume`.", r.Partition, r.Mismatch)
+		"on could skip or repeat records. To begin a new table, run `flotilla table drop`. If the log has these "+
+		"records again, run `flotilla table resume`.", r.Partition, r.Mismatch)
 	s.own = true
 	return s
 }

@@ -20,7 +20,8 @@ import (
 )
 
 // benchFields are repeated three times. They have IDs, counters, measurements, codes and prose.
-var benchFields = []string{`"long"`, `"int"`, `"double"`, `"boolean"`, `{"type":"long","logicalType":"timestamp-millis"}`,
+var benchFields = []string{`"long"`, `"int"`, `"double"`, `"boolean"`,
+	`{"type":"long","logicalType":"timestamp-millis"}`,
 	`"string"`, `["null","string"]`, `{"type":"array","items":"string"}`, `"string"`, `"float"`}
 
 func benchSchema() string {

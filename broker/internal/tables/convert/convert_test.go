@@ -149,7 +149,8 @@ func TestRawModeHasTheAppendTimeAndTheTextHeaders(t *testing.T) {
 	l.req.Mode = settings.Raw
 	l.evolve(columns.Raw)
 	row := l.rows(l.convert(start))[0]
-	if row.Value != "bytes" || row.Flotilla["timestamp"] != int64(5_000_000) || len(row.Flotilla["headers"].([]any)) != 2 {
+	headers := row.Flotilla["headers"].([]any)
+	if row.Value != "bytes" || row.Flotilla["timestamp"] != int64(5_000_000) || len(headers) != 2 {
 		t.Errorf("got %v with %v", row, row.Flotilla)
 	}
 }
@@ -278,6 +279,7 @@ func TestPositionsAreComparedWithTheLog(t *testing.T) {
 		log.End(8, false)
 		grow(log)
 	}
+	trim := func(log *converttest.Log) { log.Trim(6) }
 	compact := func(log *converttest.Log) { log.Compact(func(o record.Offset) bool { return o == 2 }) }
 	for name, c := range map[string]struct {
 		kept           record.Offset
@@ -287,18 +289,18 @@ func TestPositionsAreComparedWithTheLog(t *testing.T) {
 	}{
 		"the same log":                         {6, -1, grow, "", ""},
 		"other epochs":                         {6, 9, grow, "another record", ""},
-		"a short log":                          {4, -1, func(*converttest.Log) {}, "log ends at offset 4", "log ends at offset 4"},
+		"a short log":                          {4, -1, (*converttest.Log).Elect, "log ends", "log ends"},
 		"another record":                       {1, -1, grow, "another record", "another record"},
 		"records in the place of aborted ones": {4, -1, grow, "without a row", "without a row"},
 		"compaction":                           {6, -1, compact, "", "does not have"},
-		"retention":                            {6, -1, func(log *converttest.Log) { log.Trim(6) }, "", "does not have"},
+		"retention":                            {6, -1, trim, "", "does not have"},
 		"a recovery that has lost nothing":     {6, -1, recovered, "", ""},
 		"a recovery that has lost only aborts": {4, -1, recovered, "", ""},
 		"a recovery that has lost a row":       {2, -1, recovered, "recovery of the log", "recovery of the log"},
 		"a recovery that has lost a commit":    {3, -1, recovered, "whose end", "whose end"},
 		"retention after such a recovery": {1, -1, func(log *converttest.Log) {
 			recovered(log)
-			log.Trim(6)
+			trim(log)
 		}, "recovery of the log", "does not have"},
 		"an aborted record": {2, -1, func(log *converttest.Log) {
 			log.Produce(7, "a=2")
@@ -409,7 +411,8 @@ func TestACallEndsAtItsLimitOfFiles(t *testing.T) {
 	l := newLeader(t, log)
 	l.req.Spec, _ = columns.Spec(l.req.Schema, nil, 999,
 		[]settings.PartitionField{{Column: []string{"a"}, Transform: "identity"}})
-	if result := l.convert(start); len(result.Files) != 256 || result.Ranges[0].To.Next != 256 || !result.Ranges[0].More {
+	result := l.convert(start)
+	if r := result.Ranges[0]; len(result.Files) != 256 || r.To.Next != 256 || !r.More {
 		t.Errorf("got %d files and %+v", len(result.Files), result.Ranges)
 	}
 }

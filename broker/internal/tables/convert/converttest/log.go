@@ -74,7 +74,8 @@ func (l *Log) Append(batch []byte) record.Offset {
 	switch {
 	case h.Attributes.IsControl():
 		if open && !must(record.ParseMarker(batch)).Commit {
-			l.aborted = append(l.aborted, aborted{record.AbortedTransaction{ProducerID: h.ProducerID, FirstOffset: first}, l.end})
+			t := record.AbortedTransaction{ProducerID: h.ProducerID, FirstOffset: first}
+			l.aborted = append(l.aborted, aborted{t, l.end})
 		}
 		delete(l.open, h.ProducerID)
 	case h.Attributes.IsTransactional() && !open:
