@@ -4,8 +4,9 @@ const (
 	defaultMemoryBytes = 64 << 20
 	defaultFileBytes   = 32 << 20
 
-	// pageBytes is the size of a page before compression.
-	pageBytes = 256 << 10
+	// pageBytes is the size of a page before compression. With its last batch, a page usually fits one block of zstd,
+	// which the encoder compresses without copying it.
+	pageBytes = 96 << 10
 	// The limits of the bytes of cells in a row group.
 	minGroupBytes, maxGroupBytes = 256 << 10, 8 << 20
 )
@@ -27,14 +28,19 @@ const (
 // budget divides Config.MemoryBytes. At any time, at most one row group is being written or one file uploaded, and the
 // budget keeps a reserve for that.
 type budget struct {
+	// leaves counts each group around a leaf as an eighth of a leaf.
 	leaves                 int64
 	memoryBytes, fileBytes int64
 	// groupBytes is the size of the cells at which they become a row group.
 	groupBytes int64
 }
 
-func newBudget(cfg Config, leaves int) budget {
-	b := budget{leaves: int64(leaves), memoryBytes: cfg.MemoryBytes, fileBytes: cfg.FileBytes}
+func newBudget(cfg Config, l *layout) budget {
+	enclosing := 0
+	for _, leaf := range l.leaves {
+		enclosing += len(leaf.path) - 1
+	}
+	b := budget{leaves: int64(len(l.leaves) + enclosing/8), memoryBytes: cfg.MemoryBytes, fileBytes: cfg.FileBytes}
 	if b.memoryBytes <= 0 {
 		b.memoryBytes = defaultMemoryBytes
 	}
@@ -52,7 +58,7 @@ func (b *budget) fileMemory(capacity int64, groups int) int64 {
 	return capacity + b.leaves*(fileLeafBytes+int64(groups)*chunkMetadataBytes)
 }
 
-// reserve is the memory for the next step, if the largest open file has the size. A row group needs a second copy of
+// reserve is the memory for the next step, if the largest open file has the size. A row group may be as large as
 // its cells, and may open a file. An upload needs a second copy of the file.
 func (b *budget) reserve(largestFile int64) int64 {
 	fixed := codecBytes + b.leaves*fileLeafBytes

@@ -87,7 +87,7 @@ func (p *pages) Seek(offset int64, whence int) (int64, error) {
 
 func (b *buffer) join() []byte { return bytes.Join(b.chunks, nil) }
 
-// codec is zstd with a window of one page. The encoders of parquet-go take 16 MiB each for their window.
+// codec is zstd with a window of one block. The encoders of parquet-go take 16 MiB each for their window.
 type codec struct {
 	parquetzstd.Codec
 	encoders sync.Pool
@@ -99,7 +99,7 @@ func (c *codec) Encode(dst, src []byte) ([]byte, error) {
 	encoder, ok := c.encoders.Get().(*zstd.Encoder)
 	if !ok {
 		var err error
-		encoder, err = zstd.NewWriter(nil, zstd.WithWindowSize(pageBytes), zstd.WithLowerEncoderMem(true),
+		encoder, err = zstd.NewWriter(nil, zstd.WithWindowSize(128<<10), zstd.WithLowerEncoderMem(true),
 			zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(false), zstd.WithZeroFrames(true),
 			zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithAllLitEntropyCompression(true))
 		if err != nil {

@@ -60,32 +60,3 @@ func toFloat(value []byte) float64 {
 	}
 	return math.Float64frombits(binary.LittleEndian.Uint64(value))
 }
-
-// A shredded row is a sequence of cells, each after the index of its leaf in two bytes.
-const indexBytes = 2
-
-// transpose returns the cells of shredded rows by leaf.
-func transpose(chunks [][]byte, leaves int) [][]byte {
-	sizes, total := make([]int, leaves), 0
-	for _, rows := range chunks {
-		for len(rows) > 0 {
-			_, size := firstCell(rows[indexBytes:])
-			sizes[binary.LittleEndian.Uint16(rows)] += size
-			total += size
-			rows = rows[indexBytes+size:]
-		}
-	}
-	byLeaf, space := make([][]byte, leaves), make([]byte, total)
-	for i, size := range sizes {
-		byLeaf[i], space = space[:0:size], space[size:]
-	}
-	for _, rows := range chunks {
-		for len(rows) > 0 {
-			leaf := binary.LittleEndian.Uint16(rows)
-			_, size := firstCell(rows[indexBytes:])
-			byLeaf[leaf] = append(byLeaf[leaf], rows[indexBytes:indexBytes+size]...)
-			rows = rows[indexBytes+size:]
-		}
-	}
-	return byLeaf
-}

@@ -23,7 +23,7 @@ type file struct {
 
 func newFile(l *layout) *file {
 	f := &file{layout: l, stats: map[*column]*stats{}}
-	// Every reader of Iceberg has version 1 pages and the plain encoding. Dictionaries would gain little over zstd.
+	// Every reader of Iceberg has version 1 pages and the plain encoding, which needs no memory for dictionaries.
 	options := []parquet.WriterOption{l.schema, parquet.Compression(&sharedCodec), parquet.DataPageVersion(1),
 		parquet.DataPageStatistics(false), parquet.PageBufferSize(pageBytes), parquet.WriteBufferSize(0),
 		parquet.ColumnPageBuffers(pagePool{})}
@@ -87,7 +87,7 @@ func (f *file) upload(ctx context.Context, cfg *Config, partition map[int][]byte
 }
 
 // A batch for parquet-go ends with the row that gives it this many values or bytes.
-const batchValues, batchBytes = 512, 32 << 10
+const batchValues, batchBytes = 256, 16 << 10
 
 // columnWriter writes the cells of one leaf in one row group. It keeps the first error for finish.
 type columnWriter struct {

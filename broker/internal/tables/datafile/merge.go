@@ -29,7 +29,7 @@ func Merge(ctx context.Context, cfg Config, inputs []format.DataFile, pace func(
 		return nil, err
 	}
 	key := p.keyOfValues(inputs[0].Partition)
-	m := &merger{cfg: cfg, layout: l, budget: newBudget(cfg, len(l.leaves)), partition: p.values(key), pace: pace}
+	m := &merger{cfg: cfg, layout: l, budget: newBudget(cfg, l), partition: p.values(key), pace: pace}
 	var missing int64
 	for _, in := range inputs {
 		if p.keyOfValues(in.Partition) != key {

@@ -39,8 +39,8 @@ type Config struct {
 	Schema *iceberg.Schema
 	Spec   iceberg.PartitionSpec
 	// MemoryBytes bounds all buffers together, and FileBytes is the size at which a file is closed. Zero means 64 MiB
-	// and 32 MiB. MemoryBytes is at least 5 MiB and 23 KiB for each primitive column, and a file reaches less than half
-	// of it.
+	// and 32 MiB. MemoryBytes is raised to about 5 MiB plus 23 KiB for each primitive column if it is less. A file
+	// stays below half of it.
 	MemoryBytes, FileBytes int64
 }
 
@@ -68,8 +68,7 @@ type partition struct {
 	key    string
 	number int
 	// cells has the rows that are not yet in the file.
-	cells buffer
-	rows  int64
+	cells rowBuffer
 	file  *file
 }
 
@@ -86,7 +85,7 @@ func NewWriter(cfg Config) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Writer{cfg: cfg, layout: l, budget: newBudget(cfg, len(l.leaves)), shredder: newShredder(l),
+	return &Writer{cfg: cfg, layout: l, budget: newBudget(cfg, l), shredder: newShredder(l),
 		partitioner: p, partitions: map[string]*partition{}}, nil
 }
 
@@ -148,8 +147,7 @@ func (w *Writer) write(ctx context.Context, row *Row) error {
 		w.buffered += p.overhead()
 	}
 	before := p.cells.capacity
-	_, _ = p.cells.Write(w.shredder.row)
-	p.rows++
+	p.cells.add(w.shredder.row, len(w.layout.leaves))
 	w.buffered += p.cells.capacity - before
 	if p.cells.size >= w.budget.groupBytes {
 		if err := w.flush(ctx, p); err != nil {
@@ -216,18 +214,21 @@ func (w *Writer) flush(ctx context.Context, p *partition) error {
 }
 
 func (w *Writer) addGroup(p *partition) error {
-	if p.rows == 0 {
+	if p.cells.rows == 0 {
 		return nil
 	}
-	byLeaf, rows := transpose(p.cells.chunks, len(w.layout.leaves)), p.rows
-	w.buffered -= p.cells.capacity
-	p.cells, p.rows = buffer{}, 0
+	cells := p.cells
+	w.buffered -= cells.capacity
+	p.cells = rowBuffer{}
+	cells.seal(len(w.layout.leaves))
 	if p.file == nil {
 		p.file = newFile(w.layout)
 		w.open = append(w.open, p)
 	}
-	return p.file.addGroup(rows, func(c *columnWriter) error {
-		c.addCells(byLeaf[c.leaf.first])
+	return p.file.addGroup(cells.rows, func(c *columnWriter) error {
+		for i := range cells.blocks {
+			c.addCells(cells.blocks[i].leaf(c.leaf.first))
+		}
 		return nil
 	})
 }
