@@ -7,7 +7,9 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	tablesettings "github.com/flotilla-log/flotilla/broker/internal/tables/settings"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/proto/schema/subjectname"
 )
 
 // FiltersSetting is the topic setting that diverts the MQTT messages of all users to the topic. It is declared here
@@ -16,7 +18,7 @@ const FiltersSetting = "mqtt.filters"
 
 func checkNewTopicSettings(g Guard) error {
 	req := g.Arg.(*api.CreateTopicRequest)
-	return g.sets(req.Settings, func() error { return g.Topic(read, req.Name) })
+	return g.setsOnTopic(req.Name, req.Settings)
 }
 
 func checkTopicSettings(g Guard) error {
@@ -24,7 +26,41 @@ func checkTopicSettings(g Guard) error {
 	if err := g.removesFilters(req); err != nil {
 		return err
 	}
-	return g.sets(req.Set, func() error { return g.Topic(read, req.Name) })
+	return g.setsOnTopic(req.Name, req.Set)
+}
+
+func (g Guard) setsOnTopic(name string, settings map[string]string) error {
+	if err := g.sets(settings, func() error { return g.Topic(read, name) }); err != nil {
+		return err
+	}
+	return g.setsTable(name, settings)
+}
+
+// setsTable checks the settings of a topic's table. The table copies the records to a store where no ACLs apply, and
+// its partitions put values into file names and metadata, so both need the permission to read the topic. Its columns
+// reveal the subject's schema. Dropping it with the topic needs what DropTable needs, because somebody else, or an
+// expiry, may delete the topic.
+//
+// The values are not in their stored spelling yet. So every value but the harmless one needs the permission.
+func (g Guard) setsTable(name string, settings map[string]string) error {
+	for _, s := range []struct {
+		key, harmless string
+		needs         api.Operation
+	}{
+		{tablesettings.ModeKey, string(tablesettings.Off), read},
+		{tablesettings.PartitionByKey, "", read},
+		{tablesettings.SubjectKey, "", read},
+		{tablesettings.DeleteWithTopicKey, "false", remove},
+	} {
+		if value, set := settings[s.key]; set && value != s.harmless && !g.May(s.needs, topic, name) {
+			return g.Refuse(s.needs, topic, name)
+		}
+	}
+	subject := strings.TrimSpace(settings[tablesettings.SubjectKey]) // as it will be stored
+	if subject == "" {
+		return nil
+	}
+	return g.Check(read, api.ResourceSubject, tenancy.Of(name).Qualify(subjectname.Canonical(subject)))
 }
 
 func checkGroupSettings(g Guard) error {
