@@ -15,10 +15,10 @@ import (
 type ReaderRef struct {
 	Topic string
 	// Kind is one of consumer-group, share-group, queue, subscription, pubsub-subscription, jms-subscription,
-	// pulsar-subscription, pulsar-reader, kinesis-consumer, mqtt-session, mqtt-shared-subscription and stream-consumer.
-	// Later releases may add kinds.
+	// pulsar-subscription, pulsar-reader, kinesis-consumer, mqtt-session, mqtt-shared-subscription, stream-consumer and
+	// iceberg-table. Later releases may add kinds.
 	Kind string
-	// Name is that of the topic for the kinds queue and jms-subscription.
+	// Name is that of the topic for the kinds queue, jms-subscription and iceberg-table.
 	Name string
 }
 

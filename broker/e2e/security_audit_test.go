@@ -53,6 +53,8 @@ var administration = map[string]string{
 
 	"Connections/CloseClientConnection": "CloseClientConnection",
 
+	"Tables/ResumeTable": "ResumeTable", "Tables/DropTable": "DropTable",
+
 	"Storage/VerifyBackup": "VerifyBackup", "QueueAdmin/Redrive": "Redrive", "QueueManagement/MoveMessages": "Redrive",
 
 	"Tenants/CreateTenant": "CreateTenant", "Tenants/AlterTenant": "AlterTenant", "Tenants/DeleteTenant": "DeleteTenant",
@@ -69,7 +71,7 @@ var administration = map[string]string{
 
 // changesNothing are all others. An import is audited as the changes that it makes: see TestSecuredManagement.
 const changesNothing = `
-Tenants/ListTenants
+Tenants/ListTenants Tables/ListTables Tables/DescribeTable
 Connections/ListClientConnections Connections/ListTopicProducers
 Access/ExplainAccess
 Schemas/CheckSchema Schemas/GetSchema Schemas/GetSchemaVersion Schemas/ListSchemas Schemas/GetSchemaConfig

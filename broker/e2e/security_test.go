@@ -197,6 +197,7 @@ var openToAll = map[string]string{
 	"/flotilla.v1.Routing/ListConsumers":     "the same",
 	"/flotilla.v1.Routing/ExportDefinitions": "the same",
 
+	"/flotilla.v1.Tables/ListTables": "the same",
 	"/flotilla.v1.Admin/ListTopics":  "the same",
 	"/flotilla.v1.Admin/ListGroups":  "the same",
 	"ListGroups":                     "the same",

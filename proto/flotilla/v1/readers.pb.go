@@ -214,10 +214,10 @@ func (x *ListReadersResponse) GetIncompleteTopics() int32 {
 type Reader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One of consumer-group, share-group, queue, subscription, pubsub-subscription, jms-subscription,
-	// pulsar-subscription, pulsar-reader, kinesis-consumer, mqtt-session, mqtt-shared-subscription and stream-consumer.
-	// Later releases may add kinds.
+	// pulsar-subscription, pulsar-reader, kinesis-consumer, mqtt-session, mqtt-shared-subscription, stream-consumer and
+	// iceberg-table. Later releases may add kinds.
 	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
-	// The reader of kind queue or jms-subscription has the name of its topic.
+	// The reader of kind queue, jms-subscription or iceberg-table has the name of its topic.
 	Name     string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Protocol string `protobuf:"bytes,3,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	// Whether the reader's position outlasts its connections.

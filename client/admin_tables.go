@@ -1,0 +1,106 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/grpc"
+
+	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
+)
+
+// Table describes the Iceberg table of a topic. The topic setting iceberg.mode creates it, and it can outlast the
+// topic.
+type Table struct {
+	Topic string
+	// Namespace and Name identify the table in its catalog.
+	Namespace, Name string
+	// Exists is set once the catalog has the table.
+	Exists bool
+	// Mode is the topic's iceberg.mode.
+	Mode string
+	// State is one of starting, running, retrying, waiting, paused, stopped and detached. Later releases may add states.
+	State string
+	// Reason explains a state other than running, or is a warning.
+	Reason string
+	// Location is where the table's files are.
+	Location string
+
+	// Lag counts the offsets that the table has yet to commit. It is negative if it is unknown. Only DescribeTable
+	// measures it.
+	Lag int64
+	// ErrorRows counts the rows of records that could not be decoded.
+	Rows, ErrorRows int64
+	// MissedOffsets counts the offsets that were deleted from the log before the table had them.
+	MissedOffsets int64
+	// LastError is the error of the newest error row. It may quote a record, so it is empty unless the caller may read
+	// the topic.
+	LastError    string
+	Files, Bytes int64
+	// LastCommit is zero before the first commit.
+	LastCommit time.Time
+}
+
+// TableList has tables, sorted by topic.
+type TableList struct {
+	Tables []Table
+	// Namespace is the caller's namespace in the catalog.
+	Namespace string
+	// ExternalCatalog is set if the tables are in an external catalog instead of the built-in one.
+	ExternalCatalog bool
+}
+
+// ListTables returns the tables of the topics that the caller may describe.
+func (a *Admin) ListTables(ctx context.Context) (TableList, error) {
+	r, err := admin(ctx, a, "ListTables", &pb.ListTablesRequest{},
+		func(cn *conn, ctx context.Context, q *pb.ListTablesRequest) (*pb.ListTablesResponse, error) {
+			return pb.NewTablesClient(cn.cc).ListTables(ctx, q)
+		})
+	list := TableList{Namespace: r.GetNamespace(), ExternalCatalog: r.GetExternalCatalog()}
+	for _, t := range r.GetTables() {
+		list.Tables = append(list.Tables, tableOf(t))
+	}
+	return list, err
+}
+
+// DescribeTable fails with CodeUnknownTopicOrPartition if the topic has no table.
+func (a *Admin) DescribeTable(ctx context.Context, topic string) (Table, error) {
+	r, err := admin(ctx, a, "DescribeTable", &pb.DescribeTableRequest{Topic: topic},
+		func(cn *conn, ctx context.Context, q *pb.DescribeTableRequest) (*pb.DescribeTableResponse, error) {
+			return pb.NewTablesClient(cn.cc).DescribeTable(ctx, q)
+		})
+	return tableOf(r.GetTable()), err
+}
+
+// ResumeTable lets a stopped or paused table continue. The brokers compare the table with the log again, and stop it
+// again if they differ.
+func (a *Admin) ResumeTable(ctx context.Context, topic string) (Table, error) {
+	r, err := admin(ctx, a, "ResumeTable", &pb.ResumeTableRequest{Topic: topic},
+		func(cn *conn, ctx context.Context, q *pb.ResumeTableRequest) (*pb.ResumeTableResponse, error) {
+			return pb.NewTablesClient(cn.cc).ResumeTable(ctx, q)
+		})
+	return tableOf(r.GetTable()), err
+}
+
+// DropTable removes a table from its catalog, and deletes its files unless keepFiles is set. If the topic still has
+// iceberg.mode, a new table begins. DropTable does not repeat an attempt that got no answer, which could drop that new
+// table: ErrOutcomeUnknown.
+func (a *Admin) DropTable(ctx context.Context, topic string, keepFiles bool) error {
+	return a.client.callOnce(ctx, "DropTable", func(ctx context.Context, cn *conn, once grpc.CallOption) error {
+		_, err := pb.NewTablesClient(cn.cc).DropTable(ctx, &pb.DropTableRequest{Topic: topic, KeepFiles: keepFiles}, once)
+		return err
+	})
+}
+
+func tableOf(t *pb.Table) Table {
+	if t == nil {
+		return Table{}
+	}
+	out := Table{Topic: t.Topic, Namespace: t.Namespace, Name: t.Name, Exists: t.Exists, Mode: t.Mode, State: t.State,
+		Reason: t.Reason, Location: t.Location, Lag: orUnknown(t.Lag), Rows: t.Rows, ErrorRows: t.ErrorRows,
+		MissedOffsets: t.MissedOffsets, LastError: t.LastError, Files: t.Files, Bytes: t.Bytes}
+	if t.LastCommitMs > 0 {
+		out.LastCommit = time.UnixMilli(t.LastCommitMs)
+	}
+	return out
+}
