@@ -23,6 +23,7 @@ import (
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/recordcmd"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/schemacmd"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/securitycmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/tablecmd"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/topiccmd"
 )
 
@@ -122,7 +123,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 	root.AddCommand(
 		clustercmd.HealthCommand(a),
 		topiccmd.TopicCommand(a), recordcmd.ProduceCommand(a), recordcmd.ConsumeCommand(a), recordcmd.GetCommand(a),
-		topiccmd.TraceCommand(a),
+		topiccmd.TraceCommand(a), tablecmd.TableCommand(a),
 		queuecmd.QueueCommand(a), groupcmd.GroupCommand(a), groupcmd.TxnCommand(a), messagingcmd.MQTTCommand(a),
 		clustercmd.ClusterCommand(a), clustercmd.BackupCommand(a), clustercmd.TopCommand(a),
 		clustercmd.KubernetesCommand(a), clustercmd.ConnectionCommand(a),

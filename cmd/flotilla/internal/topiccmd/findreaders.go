@@ -15,9 +15,10 @@ func findReadersCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "find-readers [TEXT]",
 		Short: "List the readers of all topics, beginning with the largest backlog",
-		Long: `List the consumer groups, queues, subscriptions, Kinesis consumers and MQTT sessions of all topics, or
-those that have TEXT in their name or in their topic's name. BACKLOG is an upper bound: 'flotilla
-topic readers' has the exact figures, and also lists the readers that end with their connection.
+		Long: `List the consumer groups, queues, subscriptions, Kinesis consumers, MQTT sessions and Iceberg tables
+of all topics, or those that have TEXT in their name or in their topic's name. BACKLOG is an upper
+bound: 'flotilla topic readers' has the exact figures, and also lists the readers that end with their
+connection.
 
 If the readers of some topics are unavailable, the command lists the others and exits with code 4.`,
 		Example: "  flotilla topic find-readers\n  flotilla topic find-readers billing --kind subscription",

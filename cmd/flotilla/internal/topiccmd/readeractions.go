@@ -120,7 +120,9 @@ func pauseReaderCommand(a *cli.App) *cobra.Command {
 		Use:   "pause-reader TOPIC READER",
 		Short: "Stop the deliveries to a queue's workers or a subscription",
 		Long: `Stop the deliveries to a queue's workers, a subscription or a share group. Clients stay connected, and
-can acknowledge the messages that they have. New messages are stored, and messages still expire.`,
+can acknowledge the messages that they have. New messages are stored, and messages still expire.
+
+A topic's Iceberg table has the name of the topic. While it is paused, retention waits for it.`,
 		Example: "  flotilla topic pause-reader orders billing\n  flotilla topic pause-reader jobs jobs",
 	}, nil, func(ctx context.Context, admin *client.Admin, r client.ReaderRef) error {
 		return emitAltered(a, "paused", r, admin.PauseReader(ctx, r))

@@ -15,8 +15,8 @@ func topicReadersCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "readers TOPIC [READER]",
 		Short: "List the readers of a topic, with their backlogs",
-		Long: `List the consumer groups, share groups, queue workers, subscriptions, Kinesis consumers and MQTT
-sessions that read a topic, or only those named READER.
+		Long: `List the consumer groups, share groups, queue workers, subscriptions, Kinesis consumers, MQTT
+sessions and the Iceberg table that read a topic, or only those named READER.
 
 BACKLOG counts the unacknowledged messages, including those in flight. A dash, or null in JSON, is a
 figure that the broker cannot tell. If some kinds of readers are unavailable, the command lists the

@@ -1,0 +1,2 @@
+// Package tablecmd has the commands for the Iceberg tables of topics.
+package tablecmd
