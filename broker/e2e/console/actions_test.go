@@ -58,6 +58,9 @@ func actionCases(mirrorSource string) []actionCase {
 		{name: "purge-queue", audited: "PurgeQueue", fields: f("queue act-queue")},
 		{name: "redrive", audited: "Redrive", fields: f("queue act-queue.dead")},
 
+		{name: "resume-table", audited: "ResumeTable", fields: f("topic act-table"), found: pausedTable},
+		{name: "drop-table", audited: "DropTable", fields: f("topic act-table keep-files 1")},
+
 		{name: "publish-mqtt", audited: "ConsoleAction", fields: f("topic act/a value v retain 1")},
 		{name: "delete-retained", audited: "DeleteMQTTRetained", fields: f("topic act/a"), mayFail: true},
 		{name: "delete-mqtt-session", audited: "DeleteMQTTSessions", fields: f("client act-device"), mayFail: true},
@@ -104,6 +107,13 @@ func actionCases(mirrorSource string) []actionCase {
 func subscribeBilling(s suite) []string {
 	s.must(s.root().client().Subscription("act-queue", "act-billing").CreateAsQueue(s.Context(),
 		client.SubscriptionQueueSpec{}))
+	return nil
+}
+
+func pausedTable(s suite) []string {
+	createTable(s, s.root(), "act-table")
+	s.must(s.admin.PauseReader(s.Context(),
+		client.ReaderRef{Topic: "act-table", Kind: "iceberg-table", Name: "act-table"}))
 	return nil
 }
 

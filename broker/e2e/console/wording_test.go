@@ -67,7 +67,8 @@ func testWordingOfAllPages(s suite) {
 			pending = append(pending, html.UnescapeString(link[1]))
 		}
 	}
-	for _, path := range []string{"/", "/topics", "/queues", "/mqtt", "/mqtt/retained", "/pulsar", "/kinesis"} {
+	for _, path := range []string{"/", "/topics", "/queues", "/mqtt", "/mqtt/retained", "/pulsar", "/kinesis",
+		"/tables"} {
 		if !seen[path] {
 			s.Errorf("no link leads to %s", path)
 		}

@@ -13,7 +13,7 @@ import (
 
 var (
 	readerField = field{Name: "reader", Label: "Reader", Kind: "exact",
-		Hint: "A queue's own workers have the name of the queue."}
+		Hint: "A queue's own workers and an Iceberg table have the name of the topic."}
 	readerKindField = field{Name: "kind", Label: "Kind", Kind: "choice", Options: readerKindOptions()}
 )
 

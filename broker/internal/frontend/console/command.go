@@ -10,7 +10,7 @@ import (
 
 // nameAt is the position of the resource's name in a command, by the command's first word.
 var nameAt = map[string]int{"consume": 1, "group": 2, "queue": 2, "topic": 2,
-	"mirror": 2, "txn": 2, "user": 2}
+	"mirror": 2, "table": 2, "txn": 2, "user": 2}
 
 // command returns a flotilla command to paste into a shell. Clients choose the names in it, so each word is quoted, and
 // the result is one line without control characters.

@@ -108,6 +108,8 @@ type Console struct {
 	catalog func() catalog.Catalog
 	jobs    jobs
 	tallies queueadmin.Tallies
+	// icebergAddr returns the address of this broker's Iceberg REST catalog, or nothing.
+	icebergAddr func() string
 }
 
 //go:embed static
@@ -122,6 +124,7 @@ func New(opts Options) *Console {
 		opts.Stopping = func() bool { return false }
 	}
 	c := &Console{opts: opts, catalog: func() (empty catalog.Catalog) { return empty }}
+	c.icebergAddr = func() string { return "" }
 	if name, err := os.Hostname(); err == nil {
 		c.opts.Hosts = append(slices.Clone(opts.Hosts), name)
 	}
@@ -198,6 +201,8 @@ type request struct {
 	catalog func() catalog.Catalog
 	jobs    *jobs
 	tallies *queueadmin.Tallies
+
+	icebergAddr func() string
 }
 
 // admit finds out who asks. It answers those who have to log in first, and returns nil.
@@ -220,7 +225,7 @@ func (c *Console) admit(w http.ResponseWriter, r *http.Request) *request {
 	server.NoteRequest(server.ConnOf(r), who, "", r.UserAgent)
 	return &request{Request: r, who: who, mode: c.opts.Mode, oldest: &c.oldest, catalog: c.catalog, jobs: &c.jobs,
 		broker:  c.opts.Access(api.Caller{Principal: who, ClientID: "console", Host: hostOf(r), Listener: Listener}),
-		tallies: &c.tallies}
+		tallies: &c.tallies, icebergAddr: c.icebergAddr}
 }
 
 func hostOf(r *http.Request) string { return server.HostOf(r.RemoteAddr) }

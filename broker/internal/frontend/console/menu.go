@@ -26,6 +26,7 @@ var menuSections = []struct {
 		{Path: "/topics", Title: "Topics"},
 		{Path: "/readers", Title: "Readers"},
 		{Path: "/schemas", Title: "Schemas"},
+		{Path: "/tables", Title: "Tables"},
 	}},
 	{"Records", []menuEntry{{Path: "/records", Title: "Records"}}},
 	{"Groups", []menuEntry{{Path: "/groups", Title: "Groups"}}},

@@ -237,6 +237,7 @@ var actions = slices.Concat(
 	groupActions,
 	queueActions,
 	readerActions,
+	tableActions,
 	mqttActions,
 	connectionActions,
 	publishActions,

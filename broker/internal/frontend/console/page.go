@@ -41,6 +41,8 @@ var pages = []page{
 	{path: "/readers", title: "Readers", tab: "/readers", template: "readers", every: 5 * time.Second,
 		look: readerListPage},
 	{path: "/reader", title: "Reader", tab: "/readers", template: "reader", every: 2 * time.Second, look: readerPage},
+	{path: "/tables", title: "Tables", template: "tables", every: 5 * time.Second, look: tablesPage},
+	{path: "/table", title: "Table", tab: "/tables", template: "iceberg-table", every: 5 * time.Second, look: tablePage},
 	{path: "/schemas", title: "Schemas", tab: "/schemas", template: "schemas", look: schemasPage},
 	{path: "/subject", title: "Subject", tab: "/schemas", template: "subject", look: subjectPage},
 	{path: "/records", title: "Records", tab: "/records", template: "records", look: recordsPage},

@@ -34,6 +34,7 @@ func start(front *server.Server, h server.Host) error {
 	})
 	c.budgets, c.catalog = budgetsOf(front), h.LocalCatalog
 	c.jobs.front = front
+	c.icebergAddr = func() string { return h.Addr("iceberg") }
 	routes := server.HTTP{Handler: c, NotReady: c.respond, Ungated: h.Metrics, ReadTimeout: 10 * time.Second}
 	if c.opts.Mode == Off {
 		routes.Ungated = func(http.Handler) http.Handler { return h.Metrics(nil) }

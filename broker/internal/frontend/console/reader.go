@@ -74,6 +74,8 @@ func protocolPageOf(r readerRow) readerAnchor {
 		return readerAnchor{Text: "View session", Link: link("/mqtt/session", "client", r.Name)}
 	case readers.PulsarSubscription, readers.PulsarReader:
 		return readerAnchor{Text: "View Pulsar consumers", Link: link("/pulsar", "topic", r.Topic)}
+	case readers.IcebergTable:
+		return readerAnchor{Text: "View table", Link: tableLink(r.Topic)}
 	}
 	return readerAnchor{}
 }
