@@ -160,3 +160,80 @@ tests:
           - {labels: '{alertname="FlotillaBacklogOld", topic="stuck"}', value: 1}
           - {labels: '{alertname="FlotillaBacklogGrowing", topic="moved"}', value: 1}
           - {labels: '{alertname="FlotillaDeadLetters", topic="dead"}', value: 1}
+  - interval: 1m
+    name: tables that wait for their next commit are quiet
+    input_series:
+      - {series: 'flotilla_table_state{job="j", instance="a", topic="minutely", state="running"}', values: '1x130'}
+      - {series: 'flotilla_table_commit_interval_seconds{job="j", instance="a", topic="minutely"}', values: '60x130'}
+      - {series: 'flotilla_table_caught_up_timestamp_seconds{job="j", instance="a", topic="minutely"}', values: '0+60x130'}
+      - {series: 'flotilla_table_lag_records{job="j", instance="a", topic="minutely"}', values: '60000+6000x130'}
+      - {series: 'flotilla_reader_backlog_messages{job="j", instance="a", topic="minutely", kind="iceberg-table", reader="minutely"}', values: '60000+6000x130'}
+      - {series: 'flotilla_reader_backlog_age_seconds{job="j", instance="a", topic="minutely", kind="iceberg-table", reader="minutely"}', values: '59x130'}
+      - {series: 'flotilla_table_state{job="j", instance="a", topic="daily", state="running"}', values: '1x130'}
+      - {series: 'flotilla_table_commit_interval_seconds{job="j", instance="a", topic="daily"}', values: '86400x130'}
+      - {series: 'flotilla_table_caught_up_timestamp_seconds{job="j", instance="a", topic="daily"}', values: '0x130'}
+      - {series: 'flotilla_table_lag_records{job="j", instance="a", topic="daily"}', values: '0+60000x130'}
+      - {series: 'flotilla_reader_backlog_messages{job="j", instance="a", topic="daily", kind="iceberg-table", reader="daily"}', values: '0+60000x130'}
+      - {series: 'flotilla_reader_backlog_age_seconds{job="j", instance="a", topic="daily", kind="iceberg-table", reader="daily"}', values: '0+60x130'}
+      - {series: 'flotilla_table_state{job="j", instance="a", topic="idle", state="retrying"}', values: '1x130'}
+      - {series: 'flotilla_table_commit_interval_seconds{job="j", instance="a", topic="idle"}', values: '60x130'}
+      - {series: 'flotilla_table_caught_up_timestamp_seconds{job="j", instance="a", topic="idle"}', values: '0x130'}
+      - {series: 'flotilla_table_lag_records{job="j", instance="a", topic="idle"}', values: '0x130'}
+      - {series: 'flotilla_table_state{job="j", instance="a", topic="mirrored", state="waiting"}', values: '1x130'}
+      - {series: 'flotilla_table_commit_interval_seconds{job="j", instance="a", topic="mirrored"}', values: '60x130'}
+      - {series: 'flotilla_table_caught_up_timestamp_seconds{job="j", instance="a", topic="mirrored"}', values: '0x130'}
+      - {series: 'flotilla_table_lag_records{job="j", instance="a", topic="mirrored"}', values: '0+60000x130'}
+      - {series: 'flotilla_reader_backlog_messages{job="j", instance="a", topic="mirrored", kind="iceberg-table", reader="mirrored"}', values: '0+60000x130'}
+      - {series: 'flotilla_reader_backlog_age_seconds{job="j", instance="a", topic="mirrored", kind="iceberg-table", reader="mirrored"}', values: '0+60x130'}
+    promql_expr_test:
+      - expr: count by (alertname, topic) (ALERTS{alertstate="firing"})
+        eval_time: 125m
+        exp_samples: []
+  - interval: 1m
+    name: tables that are stopped, do not commit, or commit too little
+    input_series:
+      - {series: 'flotilla_table_state{job="j", instance="a", topic="stopped", state="stopped"}', values: '1x30'}
+      - {series: 'flotilla_table_commit_interval_seconds{job="j", instance="a", topic="stopped"}', values: '60x30'}
+      - {series: 'flotilla_table_caught_up_timestamp_seconds{job="j", instance="a", topic="stopped"}', values: '0x30'}
+      - {series: 'flotilla_table_lag_records{job="j", instance="a", topic="stopped"}', values: '500x30'}
+      - {series: 'flotilla_reader_backlog_age_seconds{job="j", instance="a", topic="stopped", kind="iceberg-table", reader="stopped"}', values: '9000x30'}
+      - {series: 'flotilla_table_state{job="j", instance="a", topic="retrying", state="retrying"}', values: '1x30'}
+      - {series: 'flotilla_table_commit_interval_seconds{job="j", instance="a", topic="retrying"}', values: '60x30'}
+      - {series: 'flotilla_table_caught_up_timestamp_seconds{job="j", instance="a", topic="retrying"}', values: '0x30'}
+      - {series: 'flotilla_table_lag_records{job="j", instance="a", topic="retrying"}', values: '500x30'}
+      - {series: 'flotilla_table_state{job="j", instance="a", topic="paused", state="paused"}', values: '1x30'}
+      - {series: 'flotilla_table_commit_interval_seconds{job="j", instance="a", topic="paused"}', values: '60x30'}
+      - {series: 'flotilla_table_caught_up_timestamp_seconds{job="j", instance="a", topic="paused"}', values: '0x30'}
+      - {series: 'flotilla_table_lag_records{job="j", instance="a", topic="paused"}', values: '500x30'}
+      - {series: 'flotilla_reader_backlog_age_seconds{job="j", instance="a", topic="paused", kind="iceberg-table", reader="paused"}', values: '9000x30'}
+      - {series: 'flotilla_table_state{job="j", instance="a", topic="slow", state="running"}', values: '1x30'}
+      - {series: 'flotilla_table_commit_interval_seconds{job="j", instance="a", topic="slow"}', values: '60x30'}
+      - {series: 'flotilla_table_caught_up_timestamp_seconds{job="j", instance="a", topic="slow"}', values: '0+60x30'}
+      - {series: 'flotilla_table_lag_records{job="j", instance="a", topic="slow"}', values: '500x30'}
+      - {series: 'flotilla_reader_backlog_age_seconds{job="j", instance="a", topic="slow", kind="iceberg-table", reader="slow"}', values: '9000x30'}
+    promql_expr_test:
+      - expr: count by (alertname, topic) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="FlotillaTableStopped", topic="stopped"}', value: 1}
+          - {labels: '{alertname="FlotillaTableBehind", topic="retrying"}', value: 1}
+          - {labels: '{alertname="FlotillaBacklogOld", topic="paused"}', value: 1}
+          - {labels: '{alertname="FlotillaBacklogOld", topic="slow"}', value: 1}
+  - interval: 1m
+    name: the counters of tables move between brokers, and restart after a drop
+    input_series:
+      - {series: 'flotilla_table_error_rows_total{job="j", instance="a", topic="bad"}', values: '0x10 5x90'}
+      - {series: 'flotilla_table_error_rows_total{job="j", instance="a", topic="moved"}', values: '7x10 stale'}
+      - {series: 'flotilla_table_error_rows_total{job="j", instance="b", topic="moved"}', values: '_x11 7x90'}
+      - {series: 'flotilla_table_error_rows_total{job="j", instance="a", topic="dropped"}', values: '7x10 0x90'}
+      - {series: 'flotilla_table_missed_offsets_total{job="j", instance="a", topic="gap"}', values: '3x10 stale'}
+      - {series: 'flotilla_table_missed_offsets_total{job="j", instance="b", topic="gap"}', values: '_x11 40x90'}
+    promql_expr_test:
+      - expr: count by (alertname, topic) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="FlotillaTableErrorRows", topic="bad"}', value: 1}
+          - {labels: '{alertname="FlotillaTableMissedOffsets", topic="gap"}', value: 1}
+      - expr: count by (alertname, topic) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples: []

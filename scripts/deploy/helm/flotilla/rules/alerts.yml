@@ -90,7 +90,14 @@ groups:
           summary: "group {{ $labels.consumergroup }} is {{ $value | humanizeDuration }} behind in topic {{ $labels.topic }}"
           runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillagroupbehind
       - alert: FlotillaBacklogOld
-        expr: max by (job, topic, kind, reader) (flotilla_reader_backlog_age_seconds{kind!="dead-letter-queue"}) > 3600
+        # A table's backlog waits for the next commit, and on a mirror for the promotion.
+        expr: >-
+          max by (job, topic, kind, reader) (flotilla_reader_backlog_age_seconds{kind!~"dead-letter-queue|iceberg-table"}) > 3600
+          or (
+          max by (job, topic, kind, reader) (flotilla_reader_backlog_age_seconds{kind="iceberg-table"})
+          > on (job, topic) group_left () (3600 + max by (job, topic) (flotilla_table_commit_interval_seconds))
+          unless on (job, topic) flotilla_table_state{state=~"waiting|stopped"} == 1
+          )
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -98,7 +105,7 @@ groups:
           runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillabacklogold
       - alert: FlotillaBacklogGrowing
         expr: >-
-          max by (job, topic, kind, reader) (flotilla_reader_backlog_messages{kind!="dead-letter-queue"})
+          max by (job, topic, kind, reader) (flotilla_reader_backlog_messages{kind!~"dead-letter-queue|iceberg-table"})
           > 1000 + max by (job, topic, kind, reader) (flotilla_reader_backlog_messages offset 10m)
         for: 20m
         labels: {severity: warning}
@@ -161,6 +168,41 @@ groups:
         annotations:
           summary: "mirror {{ $labels.mirror }} cannot copy new topics, settings or group offsets"
           runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillamirrorsyncfailing
+      - alert: FlotillaTableStopped
+        expr: max by (job, topic) (flotilla_table_state{state="stopped"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "the table of topic {{ $labels.topic }} has stopped"
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillatablestopped
+      - alert: FlotillaTableBehind
+        expr: >-
+          time() - max by (job, topic) (flotilla_table_caught_up_timestamp_seconds)
+          > 600 + 2 * max by (job, topic) (flotilla_table_commit_interval_seconds)
+          and on (job, topic) flotilla_table_lag_records > 0
+          and on (job, topic) flotilla_table_state{state=~"running|retrying"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the table of topic {{ $labels.topic }} has committed nothing for {{ $value | humanizeDuration }}"
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillatablebehind
+      # These two avoid increase(), because a table's counters move between brokers and keep their values.
+      - alert: FlotillaTableErrorRows
+        expr: >-
+          max by (job, topic) (flotilla_table_error_rows_total)
+          - min by (job, topic) (min_over_time(flotilla_table_error_rows_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "the table of topic {{ $labels.topic }} got {{ $value }} error rows in the last hour"
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillatableerrorrows
+      - alert: FlotillaTableMissedOffsets
+        expr: >-
+          max by (job, topic) (flotilla_table_missed_offsets_total)
+          - min by (job, topic) (min_over_time(flotilla_table_missed_offsets_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "the table of topic {{ $labels.topic }} missed {{ $value }} offsets in the last hour"
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillatablemissedoffsets
       - alert: FlotillaMQTTBudgetFilling
         expr: max by (job, tenant, budget) (flotilla_mqtt_budget_used_ratio or flotilla_tenant_mqtt_budget_used_ratio) > 0.8
         for: 5m
