@@ -39,6 +39,34 @@ objectStore:
   # A secret with the endpoint's ca.crt. Empty: public certificate authorities.
   caSecret: ""
 
+# For the tables of topics, whose files go to objectStore. See docs/operating/iceberg.md.
+iceberg:
+  # Empty: flotilla.
+  namespace: ""
+  # The cores that each broker may use for tables. 0: a quarter of its cores, and at least 0.5.
+  cores: 0
+  # Their memory, such as 512MiB. Empty: derived from the memory limit.
+  memory: ""
+  catalog:
+    # An external REST catalog. Empty: the built-in one, which listeners.iceberg serves.
+    url: ""
+    # Empty: the catalog's default.
+    warehouse: ""
+    # none, token, oauth2 or sigv4. Empty: none.
+    auth: ""
+    # A secret whose key "credentials" holds the token, CLIENT:SECRET for oauth2, or AWS keys for sigv4.
+    existingSecret: ""
+    # For sigv4, use the identity of the brokers' service account instead of a secret.
+    workloadIdentity: false
+    # For oauth2. Empty: the catalog's own token endpoint, and the scope catalog.
+    oauth2Url: ""
+    scope: ""
+    # For sigv4: the signing region, and a signing name such as glue or s3tables.
+    region: ""
+    service: ""
+    # A secret with the catalog's ca.crt. Empty: public certificate authorities.
+    caSecret: ""
+
 serviceAccount:
   # For workload identity: eks.amazonaws.com/role-arn, iam.gke.io/gcp-service-account or
   # azure.workload.identity/client-id. AKS also needs azure.workload.identity/use: "true" in podLabels.

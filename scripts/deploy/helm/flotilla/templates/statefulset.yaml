@@ -5,6 +5,7 @@
 {{- $selector := dict "matchLabels" (include "flotilla.selector" . | fromYaml) | toJson }}
 {{- $readsNode := eq .Values.rack.source "node" }}
 {{- $advertised := omit .Values.external "annotations" "loadBalancerSourceRanges" }}
+{{- $catalog := default dict (.Values.iceberg).catalog }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -112,6 +113,9 @@ spec:
             {{- with include "flotilla.objectStoreArgs" . | trim }}
             {{- . | nindent 12 }}
             {{- end }}
+            {{- with include "flotilla.icebergArgs" . | trim }}
+            {{- . | nindent 12 }}
+            {{- end }}
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             {{- if eq .Values.rack.source "pod" }}
@@ -163,6 +167,9 @@ spec:
             {{- if or (.Values.objectStore).existingSecret (.Values.objectStore).caSecret }}
             - {name: object-store, mountPath: /etc/flotilla/object-store, readOnly: true}
             {{- end }}
+            {{- if or $catalog.existingSecret $catalog.caSecret }}
+            - {name: iceberg-catalog, mountPath: /etc/flotilla/iceberg-catalog, readOnly: true}
+            {{- end }}
             {{- if (.Values.secretsKey).existingSecret }}
             - {name: secrets-key, mountPath: /etc/flotilla/secrets-key, readOnly: true}
             {{- end }}
@@ -209,6 +216,22 @@ spec:
                   items: [{key: credentials, path: credentials}]
               {{- end }}
               {{- with .Values.objectStore.caSecret }}
+              - secret:
+                  name: {{ quote . }}
+                  items: [{key: ca.crt, path: ca.crt}]
+              {{- end }}
+        {{- end }}
+        {{- if or $catalog.existingSecret $catalog.caSecret }}
+        - name: iceberg-catalog
+          projected:
+            defaultMode: 288 # 0440
+            sources:
+              {{- with $catalog.existingSecret }}
+              - secret:
+                  name: {{ quote . }}
+                  items: [{key: credentials, path: credentials}]
+              {{- end }}
+              {{- with $catalog.caSecret }}
               - secret:
                   name: {{ quote . }}
                   items: [{key: ca.crt, path: ca.crt}]
