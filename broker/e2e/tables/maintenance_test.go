@@ -1,0 +1,51 @@
+package tables
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/format"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/settings"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/snapshots"
+)
+
+func TestMaintenance(t *testing.T) {
+	const commits = 9 // a merge needs eight files of similar size
+	t.Parallel()
+	s := start(t, builtinCatalog(t), 1, func(cfg *broker.Config) {
+		cfg.Seams.TableOrphanAge, cfg.Seams.TableMaintainEvery = 4*time.Second, 200*time.Millisecond
+	})
+	s.createRaw("t", settings.PartitionByKey, "none", settings.SnapshotRetentionKey, "1000")
+	location := s.mustMetadata("t").Location
+	files := s.files(location)
+	orphan, foreign := format.NewURI(location, "data", ".parquet"), location+"/data/of-another-program.parquet"
+	s.must(files.Create(t.Context(), orphan, []byte("x")))
+	s.must(files.Create(t.Context(), foreign, []byte("x")))
+	for i := range commits {
+		s.produce("t", fmt.Sprint(i))
+		s.awaitCount("t", i+1)
+	}
+
+	s.c.Eventually("only one snapshot, its merged files and the foreign file are left", func() error {
+		m, want := s.mustMetadata("t"), []string{foreign}
+		for file, err := range snapshots.DataFiles(t.Context(), files, m) {
+			if err != nil {
+				return err
+			}
+			want = append(want, file.URI)
+		}
+		slices.Sort(want)
+		got := slices.DeleteFunc(s.stored(location), func(uri string) bool { return !strings.Contains(uri, "/data/") })
+		if len(m.Snapshots) > 1 || len(want) > 3 || !slices.Equal(got, want) {
+			return fmt.Errorf("%d snapshots need %v, and the store has %v", len(m.Snapshots), want, got)
+		}
+		return nil
+	})
+	s.awaitEqual("t", commits)
+	s.produce("t", "after")
+	s.awaitEqual("t", commits+1)
+}
