@@ -96,6 +96,7 @@ type run struct {
 	streams   streamWork
 	growth    growthWork
 	keys      keyWork
+	iceberg   icebergWork
 
 	application streamsGroupWork
 
@@ -140,7 +141,7 @@ func Run(p Plan, log hclog.Logger) Result {
 	if p.Table {
 		r.work.table = &table{possible: map[string][]string{}}
 	}
-	if p.Tiering {
+	if p.Tiering || p.Iceberg {
 		r.tiers.store = objectstore.NewMemory(p.Seed)
 	}
 	r.c.Tune = r.tune
@@ -172,6 +173,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"growth", r.startGrowth},
 		{"keys", r.startKeys},
 		{"streams group", r.startStreamsGroup},
+		{"Iceberg table", r.startIceberg},
 		{"new clients", r.startNewcomers},
 		{"reader in a rack", r.startRackReader},
 		{"skewed traffic", r.startBalance},
@@ -204,6 +206,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"end of growth", r.endGrowth},
 		{"end of keys", r.endKeys},
 		{"end of the streams group", r.endStreamsGroup},
+		{"end of the Iceberg table", r.endIceberg},
 		{"end of new clients", r.awaitNewcomers},
 		{"end of the reader in a rack", r.rackReaderCaughtUp},
 		{"replicas", r.same},
@@ -242,6 +245,10 @@ func (r *run) tune(cfg *broker.Config) {
 	}
 	if r.plan.Tiering {
 		cfg.Seams.ObjectStore, cfg.Seams.RetentionEvery = r.tiers.store, 200*time.Millisecond
+	}
+	if r.plan.Iceberg {
+		cfg.Seams.ObjectStore = r.tiers.store
+		cfg.Seams.TableOrphanAge, cfg.Seams.TableMaintainEvery = r.plan.OrphanAge, second
 	}
 	if r.plan.Routing {
 		r.watchTopology(cfg)

@@ -359,6 +359,7 @@ var scenarios = []Plan{
 	losing("recover-from-nonvoter", 3, Loss{Lost: []int32{1, 2, 3}, Joiner: true}),
 	losing("recover-unseen-joiner", 3, Loss{Lost: []int32{2, 3}, Unseen: true}),
 	losing("recover-from-level-9", 3, Loss{Lost: []int32{2, 3}, Restart: true, Level9: true}),
+	seeded(1, icebergFaults()),
 }
 
 // The disks of scenarios: syncs take a fraction of a millisecond, or several.

@@ -16,8 +16,8 @@ import (
 // sweptWithin is how long idle leaders need to upload their last segments and to delete all garbage.
 const sweptWithin = 10 * time.Second
 
-// tiers is the object store of a plan with Tiering. All workloads run on tiered topics, so their own checks cover both
-// tiers.
+// tiers is the object store of a plan with Tiering or Iceberg. With Tiering, all workloads run on tiered topics, so
+// their own checks cover both tiers.
 type tiers struct {
 	store *objectstore.Memory
 	// objects has the full names of the objects and pages at the end, by their relative names.
@@ -48,7 +48,7 @@ func (r *run) startTiering() error {
 			return err
 		}
 	}
-	w.wg.Go(r.failStore)
+	w.wg.Go(func() { r.failStore(0.1) })
 	w.wg.Go(func() {
 		for n := 0; w.idle(200*milli) == nil && !w.calm.Load(); n++ {
 			if err := r.replay(n); errors.Is(err, client.CodeOffsetOutOfRange) {
@@ -59,10 +59,10 @@ func (r *run) startTiering() error {
 	return nil
 }
 
-// failStore injects faults and outages until the healing begins.
-func (r *run) failStore() {
+// failStore injects faults and outages until the healing begins. share is the probability of each kind of failure.
+func (r *run) failStore(share float64) {
 	store, rng := r.tiers.store, rand.New(rand.NewPCG(r.plan.Seed, 41))
-	store.SetFaults(objectstore.Faults{Unavailable: 0.1, Delay: 0.2, Truncate: 0.1, LoseResponse: 0.1,
+	store.SetFaults(objectstore.Faults{Unavailable: share, Delay: 0.2, Truncate: share, LoseResponse: share,
 		DelayMax: 100 * milli})
 	for r.work.idle(500*milli) == nil && !r.work.calm.Load() {
 		store.SetDown(rng.IntN(5) == 0)
