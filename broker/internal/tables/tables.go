@@ -20,7 +20,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/tables/settings"
 )
 
-// Operations are served by any broker. A table has the name of its topic, and that topic's ACLs.
+// Operations are served by any broker. A table is known by the name of its topic, and has that topic's ACLs.
 type Operations interface {
 	// ListTables needs Describe on each topic. It reads only the cluster's metadata.
 	ListTables(context.Context, ListRequest) (List, error)
@@ -75,8 +75,9 @@ const (
 // Table describes a table.
 type Table struct {
 	Topic string
-	// Namespace and Name identify the table in its catalog. Name is Topic without a tenant's prefix. The exception is
-	// a tenant's table in the built-in catalog as an operator sees it: it has its stored name, in the default namespace.
+	// Namespace and Name identify the table in its catalog. Name is Topic without a tenant's prefix, or in an
+	// external catalog iceberg.table.name. The exception is a tenant's table in the built-in catalog as an operator
+	// sees it: it has its stored name, in the default namespace.
 	Namespace, Name string
 	// Exists is set once the catalog has the table.
 	Exists bool

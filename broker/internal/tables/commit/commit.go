@@ -86,6 +86,8 @@ type tableState struct {
 	// stale is set if the catalog may have a later version that this committer has written.
 	stale   bool
 	pending *pending
+	// filesAfterMs is the progress.FilesAfterMs for the first commit, or nil.
+	filesAfterMs *int64
 	refusals
 	upkeep
 }
@@ -112,7 +114,7 @@ func Run(ctx context.Context, cfg Config) {
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()
 	}
-	c := &committer{Config: cfg}
+	c := &committer{Config: cfg, report: report{suspended: true}}
 	for ctx.Err() == nil {
 		timer := time.NewTimer(c.step(ctx))
 		select {
@@ -125,7 +127,7 @@ func Run(ctx context.Context, cfg Config) {
 
 // step does what is due, and returns how long to wait.
 func (c *committer) step(ctx context.Context) time.Duration {
-	if c.refresh(ctx) != nil {
+	if c.poll(ctx) != nil {
 		return pollEvery
 	}
 	// A stop is published before anything else happens, since its cause may be invisible later.
@@ -146,11 +148,24 @@ func (c *committer) step(ctx context.Context) time.Duration {
 // errSuspended means that nothing may be committed now. The cluster knows why, so it is no problem to publish.
 var errSuspended = errors.New("the table is suspended")
 
+// poll sends no request for a table that runs, so that idle tables cost the cluster nothing. Whatever changes the table
+// or deletes files calls refresh.
+func (c *committer) poll(ctx context.Context) error {
+	src, err := c.Cluster.LocalSource()
+	if err == nil && c.suspended {
+		return c.refresh(ctx)
+	}
+	return c.follow(src, err)
+}
+
 // refresh asks for the current Source.
 func (c *committer) refresh(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestMax)
 	defer cancel()
-	src, err := c.Cluster.Source(ctx)
+	return c.follow(c.Cluster.Source(ctx))
+}
+
+func (c *committer) follow(src Source, err error) error {
 	c.suspended = err != nil
 	if err != nil {
 		c.Logger.Debug("the table is waiting", "topic", c.src.Topic, "reason", err)

@@ -108,7 +108,7 @@ func TestTheSpecFollowsTheSettingAndTheColumns(t *testing.T) {
 		w.src.Settings.PartitionBy = []settings.PartitionField{{Column: []string{"b"}, Transform: "identity"}}
 		w.logs[0].Produce(0, "a=0")
 		w.start()
-		w.expectProblem("iceberg.partition.by")
+		w.expectWarning("iceberg.partition.by")
 		w.logs[0].Produce(0, "b=1", "b=2")
 		w.pass(interval)
 		w.expectHealthy(3)
@@ -316,7 +316,7 @@ func TestADroppedTableBeginsAgain(t *testing.T) {
 func (w *world) switchOver(before record.Offset, inherits bool) {
 	w.set(func() {
 		w.src.ClusterID, w.src.TopicID, w.progress = "two", [16]byte{2}, Progress{}
-		w.src.Inherits = func(cluster string, topic [16]byte) bool {
+		w.src.Inherits = func(cluster string, topic [16]byte, _ string) bool {
 			return inherits && cluster == "one" && topic == [16]byte{1}
 		}
 		for i, log := range w.logs {
@@ -371,10 +371,16 @@ func TestReasonsToStop(t *testing.T) {
 			_, err := w.house.Catalog.Create(w.Context(), same)
 			w.check(err)
 		}, "replaced the table", false},
-		"no property":             {unmark, "another program", false},
-		"malformed":               {setProgress(`{"version":1,"positions":[[1,2]]}`), "cannot be read", false},
-		"later version":           {setProgress(`{"version":2,"positions":"new"}`), "later release", false},
-		"another topic":           {func(w *world) { w.src.TopicID[0]++ }, "earlier topic", false},
+		"no property":   {unmark, "another program", false},
+		"malformed":     {setProgress(`{"version":1,"positions":[[1,2]]}`), "cannot be read", false},
+		"later version": {setProgress(`{"version":2,"positions":"new"}`), "later release", false},
+		"another topic": {func(w *world) { w.src.TopicID[0]++ }, "earlier topic", false},
+		"a topic of another name": {func(w *world) {
+			w.src.Topic, w.src.TopicID = "u", [16]byte{2}
+		}, "belongs to another topic", false},
+		"outside the store": {func(w *world) {
+			w.cfg.Open = func(string) (format.Files, error) { return nil, format.ErrOutside }
+		}, "--object-store", false},
 		"another cluster":         {func(w *world) { w.switchOver(9, false) }, "The cluster one", false},
 		"a mirror that is behind": {func(w *world) { w.switchOver(1, true) }, "log ends at offset 1", false},
 		"fewer partitions": {func(w *world) {
@@ -480,6 +486,40 @@ func TestMaintenance(t *testing.T) {
 	})
 }
 
+func TestALocationThatAnotherTableHasUsed(t *testing.T) {
+	for _, inUse := range []bool{false, true} {
+		inWorld(t, 1, func(w *world) {
+			w.cfg.OrphanAge, w.src.Settings.Maintenance = time.Hour, true
+			w.cfg.SharesLocation = func(*format.Metadata) bool { return inUse }
+			w.start()()
+			w.running.Wait()
+			m, files := w.table()
+			create := func() string {
+				uri := format.NewURI(m.Location, "data", ".parquet")
+				w.check(files.Create(w.Context(), uri, []byte("x")))
+				return uri
+			}
+			kept := create()
+			w.pass(time.Second)
+			w.start()
+			w.pass(2 * time.Hour)
+			w.logs[0].Produce(0, "a=0")
+			w.pass(2 * interval)
+			orphan := create()
+			w.pass(2 * time.Hour)
+			w.expectRows("0/0 a=0")
+			_, keptErr := format.ReadFile(w.Context(), files, kept, 1)
+			_, orphanErr := format.ReadFile(w.Context(), files, orphan, 1)
+			if keptErr != nil || (orphanErr == nil) != inUse {
+				w.Errorf("in use %v: the earlier table's file: %v, the orphan: %v", inUse, keptErr, orphanErr)
+			}
+			if inUse {
+				w.expectWarning("the same location")
+			}
+		})
+	}
+}
+
 func TestFailingMaintenanceStopsNoCommit(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		w.cfg.MaintainEvery = time.Minute
@@ -499,7 +539,7 @@ func TestFailingMaintenanceStopsNoCommit(t *testing.T) {
 			w.pass(interval)
 		}
 		w.pass(2 * interval)
-		w.expectProblem("merging files")
+		w.expectWarning("merging files")
 		if p := w.published(); p.Rows != 20 {
 			w.Errorf("got %+v", p)
 		}

@@ -18,9 +18,12 @@ type Config struct {
 	Cluster Cluster
 	Catalog format.Catalog
 	Open    func(location string) (format.Files, error)
-	Budget  *convert.Budget
-	Now     func() time.Time
-	Logger  hclog.Logger
+	// SharesLocation reports whether another table of the cluster has the same location. It is nil if the catalog gives
+	// each table a location that no other has ever had.
+	SharesLocation func(*format.Metadata) bool
+	Budget         *convert.Budget
+	Now            func() time.Time
+	Logger         hclog.Logger
 	// OrphanAge is the age at which a file that no snapshot has is deleted. 0: one day.
 	OrphanAge time.Duration
 	// MaintainEvery is the least time between two attempts to merge files. 0: ten minutes.
@@ -34,6 +37,8 @@ type Cluster interface {
 	// Source describes the topic. It fails while nothing may be committed: in a fenced cluster, on an unpromoted
 	// mirror, during a recovery, and while the table is stopped or paused. The result is current, not cached.
 	Source(context.Context) (Source, error)
+	// LocalSource is Source by what this broker knows. It sends no request, and is never older than an earlier result.
+	LocalSource() (Source, error)
 	// Idle reports whether the partitions have no stable record at or after these offsets. It reaches neither the
 	// catalog nor the store.
 	Idle(ctx context.Context, next []record.Offset) bool
@@ -56,8 +61,8 @@ type Source struct {
 	// dropped or replaced by another program, the committer stops.
 	TableUUID string
 	// Inherits reports whether this cluster may continue a table that another cluster has written from a topic with
-	// that ID. The committer still compares the positions with the logs.
-	Inherits func(clusterID string, topicID [16]byte) bool
+	// that ID and name. The committer still compares the positions with the logs.
+	Inherits func(clusterID string, topicID [16]byte, topic string) bool
 }
 
 // Progress is what a table says about itself, and how its committer fares.
@@ -72,8 +77,10 @@ type Progress struct {
 	// Files and Bytes are those of the current snapshot.
 	Files, Bytes int64
 	CommittedMs  int64
-	// Problem is a failure that will be retried, or a warning.
+	// Problem is a failure that will be retried.
 	Problem string
+	// Warning is something that keeps no row from the table.
+	Warning string
 	// Stopped is the reason for which the table must not continue until an operator acts.
 	Stopped string
 }

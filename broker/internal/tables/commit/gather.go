@@ -24,6 +24,9 @@ func (c *committer) gather(ctx context.Context) error {
 		return err
 	}
 	p := c.newPending()
+	if err := c.excludeEarlierFiles(ctx, &p.to); err != nil {
+		return err
+	}
 	deadline := time.Now().Add(c.workMax())
 	wanted := allPartitions(len(p.to.Positions))
 	for {

@@ -9,6 +9,8 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/internal/tables/convert"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/format"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -25,9 +27,11 @@ const (
 
 // progress is the value of ProgressProperty.
 type progress struct {
-	Version   int        `json:"version"`
-	ClusterID string     `json:"cluster_id"`
-	TopicID   string     `json:"topic_id"`
+	Version   int    `json:"version"`
+	ClusterID string `json:"cluster_id"`
+	TopicID   string `json:"topic_id"`
+	// Topic is the name without a tenant's prefix.
+	Topic     string     `json:"topic,omitempty"`
 	Positions []position `json:"positions"`
 	// Sequence is the sequence number of the last snapshot that has added rows, or 0.
 	Sequence    int64  `json:"sequence,omitempty"`
@@ -36,6 +40,14 @@ type progress struct {
 	Missed      int64  `json:"missed,omitempty"`
 	LastError   string `json:"last_error,omitempty"`
 	CommittedMs int64  `json:"committed_ms,omitempty"`
+	// FilesAfterMs is that of maintain.Config. The first commit sets it, together with CommittedMs.
+	FilesAfterMs int64 `json:"files_after_ms,omitempty"`
+}
+
+// FilesAfterMs returns the argument of maintain.PurgeOwn. It is unknown until the table's first commit.
+func FilesAfterMs(m *format.Metadata) (_ int64, known bool) {
+	p, err := parseProgress(m.Properties[ProgressProperty])
+	return p.FilesAfterMs, err == nil && p.CommittedMs != 0
 }
 
 // position is stored as [next], or as [next, next - last offset, epoch, digest].
@@ -110,6 +122,7 @@ func (p *progress) belongsTo(src *Source) bool {
 // continuedBy returns a copy for a topic. Partitions that the table has not seen start at offset 0.
 func (p progress) continuedBy(src *Source) progress {
 	p.Version, p.ClusterID, p.TopicID = progressVersion, src.ClusterID, hex.EncodeToString(src.TopicID[:])
+	p.Topic = tenancy.Local(src.Topic)
 	p.Positions = append(slices.Clone(p.Positions), make([]position, max(len(src.Leaders)-len(p.Positions), 0))...)
 	return p
 }

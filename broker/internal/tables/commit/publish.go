@@ -94,6 +94,8 @@ func (c *committer) note(err error) {
 func (c *committer) noteStop(err error) bool {
 	if errors.Is(err, format.ErrUnsupported) {
 		err = stopUnsupported(err)
+	} else if errors.Is(err, format.ErrOutside) {
+		err = stopOutside(err)
 	}
 	s, ok := errors.AsType[*stop](err)
 	if !ok {
@@ -130,11 +132,11 @@ func (c *committer) publish(ctx context.Context) {
 }
 
 func (c *committer) currentProgress() Progress {
-	p := Progress{Stopped: c.stopped, Problem: cmp.Or(c.roundProblem.text, c.specWarning, c.mergeProblem.text,
-		c.expiryProblem.text, c.orphanProblem.text)}
+	p := Progress{Stopped: c.stopped, Problem: c.roundProblem.text}
 	if c.table == nil {
 		return p
 	}
+	p.Warning = cmp.Or(c.specWarning, c.mergeProblem.text, c.expiryProblem.text, c.orphanProblem.text)
 	m := c.table.Metadata
 	p.TableUUID, p.Location, p.Next = m.UUID, m.Location, c.progress.next(len(c.src.Leaders))
 	p.Rows, p.ErrorRows, p.Missed = c.progress.Rows, c.progress.ErrorRows, c.progress.Missed

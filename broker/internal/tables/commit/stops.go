@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/flotilla-log/flotilla/broker/internal/tables/convert"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/settings"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // stop is a reason for which a table must not continue until an operator acts.
@@ -19,6 +21,7 @@ func stopf(format string, args ...any) *stop { return &stop{reason: fmt.Sprintf(
 
 const (
 	orDrop     = "To begin a new table instead, run `flotilla table drop`."
+	orRename   = "To use another name instead, set " + settings.TableNameKey + "."
 	thenResume = "and then run `flotilla table resume`. " + orDrop
 )
 
@@ -33,7 +36,7 @@ func stopReplaced(known, found string) error {
 
 func stopUnmarked() error {
 	return stopf("The catalog has a table of this name without the property %s, so it belongs to another program. "+
-		"Rename or remove it with that program, and then run `flotilla table resume`.", ProgressProperty)
+		"Rename or remove it with that program, and then run `flotilla table resume`. %s", ProgressProperty, orRename)
 }
 
 func stopMalformed(err error) error {
@@ -46,10 +49,22 @@ func stopUnsupported(err error) error {
 		convert.Text(err), thenResume)
 }
 
+func stopOutside(err error) error {
+	return stopf("The table has files where the broker cannot or must not use them: %s. Correct the table's location "+
+		"or the brokers' --object-store, %s", convert.Text(err), thenResume)
+}
+
+// stopForeign does not name another topic, which the reader of the reason may have no permission to see.
 func stopForeign(p *progress, src *Source) error {
+	if p.Topic != tenancy.Local(src.Topic) {
+		return stopf("The catalog's table of this name belongs to another topic, with the ID %s in the cluster %.64s. "+
+			"Give this topic's table another name with %s. Or drop the other table, and then run `flotilla table "+
+			"resume`.", p.TopicID, p.ClusterID, settings.TableNameKey)
+	}
 	if p.ClusterID == src.ClusterID {
 		return stopf("The table has the records of an earlier topic of this name, with the ID %s. To begin a new "+
-			"table, run `flotilla table drop`.", p.TopicID)
+			"table, drop or rename that one in the catalog, and then run `flotilla table drop`. %s",
+			p.TopicID, orRename)
 	}
 	return stopf("The cluster %.64s has written the table, from a topic with the ID %s. If this topic is a copy of "+
 		"that one and that cluster no longer writes, run `flotilla table resume`. %s",

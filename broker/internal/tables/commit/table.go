@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/tables/columns"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/convert"
@@ -93,7 +94,7 @@ func (c *committer) inspect(m *format.Metadata) (p progress, _ error) {
 	}
 	topicID, _ := p.topicID()
 	switch {
-	case !p.belongsTo(&c.src) && (c.src.Inherits == nil || !c.src.Inherits(p.ClusterID, topicID)):
+	case !p.belongsTo(&c.src) && (c.src.Inherits == nil || !c.src.Inherits(p.ClusterID, topicID, p.Topic)):
 		return p, stopForeign(&p, &c.src)
 	case rolledBack(m, p.Sequence):
 		return p, stopRolledBack(p.Sequence)
@@ -192,7 +193,7 @@ func (c *committer) writeSnapshot(ctx context.Context, files format.Files, m *fo
 ) (format.Snapshot, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestMax)
 	defer cancel()
-	snapshot, err := snapshots.Append(ctx, files, m, added, c.Now())
+	snapshot, err := snapshots.Append(ctx, files, m, added, time.UnixMilli(m.NextTimestampMs(c.Now())))
 	return snapshot, failed("writing a snapshot", err)
 }
 

@@ -52,7 +52,7 @@ type knobs struct {
 	onCatalog func(c *format.Commit, call func() (*format.Table, error)) (*format.Table, error)
 }
 
-type counts struct{ publishes, conversions, catalogRequests int }
+type counts struct{ sources, publishes, conversions, catalogRequests int }
 
 func inWorld(t *testing.T, partitions int, test func(*world)) {
 	synctest.Test(t, func(t *testing.T) {
@@ -110,6 +110,11 @@ func (w *world) counted() (c counts) {
 func (w *world) resume() { w.set(func() { w.progress.Stopped = "" }) }
 
 func (w *world) Source(context.Context) (Source, error) {
+	w.set(func() { w.sources++ })
+	return w.LocalSource()
+}
+
+func (w *world) LocalSource() (Source, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.waiting || w.progress.Stopped != "" {
@@ -278,7 +283,7 @@ func (w *world) expectRows(want ...string) {
 // expectHealthy checks the published offsets.
 func (w *world) expectHealthy(next ...record.Offset) {
 	w.Helper()
-	if p := w.published(); !slices.Equal(p.Next, next) || p.Problem != "" || p.Stopped != "" {
+	if p := w.published(); !slices.Equal(p.Next, next) || p.Problem+p.Warning+p.Stopped != "" {
 		w.Fatalf("the progress is %+v, and want the offsets %v", p, next)
 	}
 }
@@ -287,5 +292,12 @@ func (w *world) expectProblem(text string) {
 	w.Helper()
 	if p := w.published(); !strings.Contains(p.Problem, text) || p.Stopped != "" {
 		w.Fatalf("the progress is %+v, and want the problem %q", p, text)
+	}
+}
+
+func (w *world) expectWarning(text string) {
+	w.Helper()
+	if p := w.published(); !strings.Contains(p.Warning, text) || p.Problem != "" || p.Stopped != "" {
+		w.Fatalf("the progress is %+v, and want the warning %q", p, text)
 	}
 }

@@ -72,7 +72,7 @@ func benchValue(random *rand.Rand, word func() string, n int64) (b []byte) {
 
 type oneDecoder struct{ decoder typed.Decoder }
 
-func (s oneDecoder) Decoder(_ context.Context, r *record.Record) (typed.Decoder, []byte, error) {
+func (s oneDecoder) Decoder(_ context.Context, _ *record.Header, r *record.Record) (typed.Decoder, []byte, error) {
 	return s.decoder, r.Value, nil
 }
 

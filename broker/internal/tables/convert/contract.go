@@ -44,8 +44,8 @@ type Request struct {
 	Refused []Refusal `json:"refused,omitempty"`
 
 	From []From `json:"from"`
-	// Strict is set if the positions come from another cluster. A record that is gone then counts as a mismatch. The
-	// ranges have the epochs of this cluster's logs, and CheckOnly moves no position.
+	// Strict is set if the positions come from another cluster. The ranges then have the epochs of this cluster's logs,
+	// and CheckOnly moves no position.
 	Strict bool `json:"strict,omitempty"`
 	// CheckOnly compares the positions with the logs, and converts nothing. A position without a record moves to the
 	// start of the log, or with AtEnd to its last stable offset.
@@ -113,6 +113,7 @@ var ErrUndecodable = errors.New("the record cannot be decoded")
 
 // Schemas finds the schemas of one request's records. It is used by one goroutine, and bounds its cache.
 type Schemas interface {
-	// Decoder returns the decoder for a record with a value, and the value without its schema prefix.
-	Decoder(ctx context.Context, r *record.Record) (_ typed.Decoder, payload []byte, _ error)
+	// Decoder returns the decoder for a record with a value, and the value without its schema prefix. batch is the
+	// header of the record's batch.
+	Decoder(ctx context.Context, batch *record.Header, r *record.Record) (_ typed.Decoder, payload []byte, _ error)
 }

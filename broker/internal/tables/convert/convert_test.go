@@ -292,8 +292,8 @@ func TestPositionsAreComparedWithTheLog(t *testing.T) {
 		"a short log":                          {4, -1, (*converttest.Log).Elect, "log ends", "log ends"},
 		"another record":                       {1, -1, grow, "another record", "another record"},
 		"records in the place of aborted ones": {4, -1, grow, "without a row", "without a row"},
-		"compaction":                           {6, -1, compact, "", "does not have"},
-		"retention":                            {6, -1, trim, "", "does not have"},
+		"compaction":                           {6, -1, compact, "", ""},
+		"retention":                            {6, -1, trim, "", ""},
 		"a recovery that has lost nothing":     {6, -1, recovered, "", ""},
 		"a recovery that has lost only aborts": {4, -1, recovered, "", ""},
 		"a recovery that has lost a row":       {2, -1, recovered, "recovery of the log", "recovery of the log"},
@@ -301,7 +301,11 @@ func TestPositionsAreComparedWithTheLog(t *testing.T) {
 		"retention after such a recovery": {1, -1, func(log *converttest.Log) {
 			recovered(log)
 			trim(log)
-		}, "recovery of the log", "does not have"},
+		}, "recovery of the log", "recovery of the log"},
+		"retention before records in the place of aborted ones": {4, -1, func(log *converttest.Log) {
+			grow(log)
+			log.Trim(4)
+		}, "without a row", "without a row"},
 		"an aborted record": {2, -1, func(log *converttest.Log) {
 			log.Produce(7, "a=2")
 			log.End(7, false)
@@ -344,6 +348,23 @@ func TestCheckOnly(t *testing.T) {
 	l.expect(start, 0)
 	if r := l.expect(at, 3); r.To.Last.Epoch != 9 || at.Last.Epoch != 0 {
 		t.Errorf("the position %+v became %+v", at.Last, r.To.Last)
+	}
+}
+
+func TestARecordThatATakeoverHasNotFoundMayReappear(t *testing.T) {
+	log := &converttest.Log{}
+	log.Produce(0, "a=0", "a=1")
+	l := newLeader(t, log)
+	at := l.convert(start).Ranges[0].To
+	l.logs[0], l.req.Strict, l.req.CheckOnly = log.Copy(math.MaxInt64, 9), true, true
+	compacted := log.Copy(math.MaxInt64, 9)
+	compacted.Compact(func(o record.Offset) bool { return o == 1 })
+	uncompacted := l.logs[0]
+	l.logs[0] = compacted
+	taken := l.expect(at, 2).To
+	l.logs[0], l.req.Strict = uncompacted, false
+	if r := l.expect(taken, 2); r.Mismatch != "" || r.To.Last.Epoch != 9 {
+		t.Errorf("got %+v", r)
 	}
 }
 

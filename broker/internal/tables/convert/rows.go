@@ -83,7 +83,7 @@ func (c *call) convertRecord(ctx context.Context, p *cursor, b *batch, r *record
 	c.record.Headers = properties.Complete(r)
 	row := datafile.Row{Partition: p.Partition, Record: &c.record}
 	if r.Value != nil {
-		c.fill(p, &row)
+		c.fill(p, &b.header, &row)
 	}
 	if p.ended {
 		return nil
@@ -134,12 +134,12 @@ func (c *call) write(ctx context.Context, p *cursor, row datafile.Row, id Record
 }
 
 // fill gives a row the record's value or an error. If it can do neither yet, it ends the range.
-func (c *call) fill(p *cursor, row *datafile.Row) {
+func (c *call) fill(p *cursor, batch *record.Header, row *datafile.Row) {
 	t, payload := columns.Raw, row.Record.Value
 	var decoder typed.Decoder
 	if c.req.Mode != settings.Raw {
 		var err error
-		decoder, payload, err = c.decoder(row.Record)
+		decoder, payload, err = c.decoder(batch, row.Record)
 		if errors.Is(err, ErrUndecodable) {
 			row.Error = Text(err)
 			return
@@ -168,13 +168,13 @@ func (c *call) fill(p *cursor, row *datafile.Row) {
 	}
 }
 
-func (c *call) decoder(r *record.Record) (typed.Decoder, []byte, error) {
+func (c *call) decoder(batch *record.Header, r *record.Record) (typed.Decoder, []byte, error) {
 	c.worker.beginWait()
 	defer c.worker.endWait()
 	if c.schemas == nil {
 		c.schemas = c.cfg.Schemas(c.req)
 	}
-	return c.schemas.Decoder(c.lookups, r)
+	return c.schemas.Decoder(c.lookups, batch, r)
 }
 
 // decode returns a decoder's panic as an error, since the same record would cause it in every call.

@@ -15,8 +15,9 @@ import (
 // A position belongs to a log if all of these hold:
 //
 //  1. The log reaches Next.
-//  2. It has the record Last, and shows it to read_committed consumers. Outside Strict, retention or compaction may
-//     have removed the record, but a recovery must not have lost it.
+//  2. It has the record Last, and shows it to read_committed consumers. Retention or compaction may have removed the
+//     record, but a recovery must not have lost it. That also holds in Strict: a cluster removes nothing between its
+//     promotion or restore and its takeover, so what is gone was common to both logs.
 //  3. It shows them no record between Last and Next. The table has passed markers and aborted records there, and a log
 //     that ended among them and has grown again has records at these offsets that the table would skip.
 //  4. If a recovery has lost offsets between Last and Next, it has aborted no transaction that began before Last. The
@@ -27,6 +28,9 @@ import (
 
 // verifyBytes is the size of the reads between Last and Next.
 const verifyBytes = 256 << 10
+
+// unknownEpoch is that of a record which a takeover has not found. A replica that has compacted less may still have it.
+const unknownEpoch = -1
 
 // mismatch says why a position does not belong to a log.
 type mismatch string
@@ -75,8 +79,8 @@ func (c *call) verify(ctx context.Context, p *cursor, offsets record.Offsets) er
 		return fmt.Errorf("a transaction is open at offset %d, which the table has passed", offsets.Stable)
 	case last == nil:
 		return nil
-	case last.Offset < offsets.LogStart && c.req.Strict:
-		return gone(last)
+	case c.req.Strict:
+		p.To.Last = &RecordID{Offset: last.Offset, Epoch: unknownEpoch, Digest: last.Digest}
 	}
 	v := verifier{call: c, cursor: p, last: *last, start: offsets.LogStart, aborting: map[int64]record.Offset{}}
 	// If the log begins at Next, its first batch can still be the gap that has taken the place of Last.
@@ -91,14 +95,7 @@ func (c *call) verify(ctx context.Context, p *cursor, offsets record.Offsets) er
 			return err
 		}
 	}
-	if c.req.Strict && !v.found {
-		return gone(last)
-	}
 	return nil
-}
-
-func gone(last *RecordID) error {
-	return mismatchf("the log does not have the table's newest record, at offset %d, to compare it with", last.Offset)
 }
 
 // verifier compares the batches from Last to Next with a position.
@@ -108,7 +105,6 @@ type verifier struct {
 	last   RecordID
 	// start is the log's. The first batch may have deleted records before it.
 	start record.Offset
-	found bool
 	// aborting has the first offsets of the aborted transactions whose markers are yet to come, by producer.
 	aborting map[int64]record.Offset
 }
@@ -180,10 +176,9 @@ func (v *verifier) checkRecords(b *batch, coversLast bool) error {
 		return nil
 	}
 	// A mirror stamps its own epochs on the batches that it copies.
-	if b.header.LeaderEpoch != v.last.Epoch && !v.req.Strict {
+	if b.header.LeaderEpoch != v.last.Epoch && v.last.Epoch != unknownEpoch && !v.req.Strict {
 		return another
 	}
-	v.found = true
 	v.cursor.To.Last = &RecordID{Offset: v.last.Offset, Epoch: b.header.LeaderEpoch, Digest: v.last.Digest}
 	return nil
 }

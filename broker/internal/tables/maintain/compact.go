@@ -64,7 +64,7 @@ func Compact(ctx context.Context, cfg Config, m *format.Metadata) (*format.Snaps
 	if err := c.rewriteManifests(ctx, own); err != nil {
 		return nil, err
 	}
-	s, err := child.Finish(ctx, "replace", cfg.Now())
+	s, err := child.Finish(ctx, "replace", time.UnixMilli(m.NextTimestampMs(cfg.Now())))
 	if err != nil {
 		return nil, err
 	}

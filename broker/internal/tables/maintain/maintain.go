@@ -17,7 +17,9 @@ import (
 // Config has what the maintenance of one table needs.
 type Config struct {
 	Files format.Files
-	Now   func() time.Time
+	// FilesAfterMs is the time up to which the files at the location are an earlier table's. See NewestFileMs.
+	FilesAfterMs int64
+	Now          func() time.Time
 	// MemoryBytes and FileBytes are those of datafile.Config.
 	MemoryBytes, FileBytes int64
 	// Pace, if it is not nil, is called after each piece of work, and may block.

@@ -4,10 +4,12 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/apache/iceberg-go"
 
+	"github.com/flotilla-log/flotilla/broker/internal/tables/format"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/snapshots/snapshotstest"
 )
 
@@ -68,4 +70,33 @@ func TestOtherSpellingsKeepAFile(t *testing.T) {
 			t.Errorf("%s: %d files were deleted, and these remain: %v", prefix, n, tb.stored())
 		}
 	}
+}
+
+func TestOtherTablesKeepTheirFiles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tb := newTable(t, "")
+		create := func(uri string) string {
+			must(0, tb.fs.Create(t.Context(), uri, []byte("x")))
+			return uri
+		}
+		location := tb.fs.Location()
+		earlier := create(format.NewURI(location, "data", ".parquet"))
+		tb.cfg.FilesAfterMs = must(NewestFileMs(t.Context(), tb.fs))
+		<-time.After(time.Millisecond)
+		nested := create(format.NewURI(location+"/inner", "data", ".parquet"))
+		foreign := create(location + "/data/00000-0.parquet")
+		live, orphan := tb.append(1)[0].URI, tb.write(1)[0].URI
+		check := func(liveStays bool) {
+			t.Helper()
+			stored := tb.stored()
+			othersStay := stored[earlier] && stored[nested] && stored[foreign]
+			if !othersStay || stored[orphan] || stored[live] != liveStays {
+				t.Errorf("these remain: %v", stored)
+			}
+		}
+		tb.removeOrphans()
+		check(true)
+		must(0, PurgeOwn(t.Context(), tb.fs, tb.cfg.FilesAfterMs))
+		check(false)
+	})
 }

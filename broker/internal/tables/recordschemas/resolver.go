@@ -5,6 +5,7 @@
 package recordschemas
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/stored"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas/payloads"
@@ -38,7 +40,9 @@ type Config struct {
 	// Topic is the stored name, and Settings are the topic's.
 	Topic    string
 	Settings map[string]string
-	Mode     settings.Mode
+	// Ledger is the topic's.
+	Ledger pulsar.Ledger
+	Mode   settings.Mode
 	// Subject is that of settings.Table.
 	Subject string
 	// Reads counts the reads of the log that have returned. An answer that a registration can change holds only for the
@@ -70,7 +74,8 @@ type undecodable struct{ error }
 func (undecodable) Is(target error) bool { return target == convert.ErrUndecodable }
 
 // Decoder implements convert.Schemas.
-func (r *Resolver) Decoder(ctx context.Context, rec *record.Record) (typed.Decoder, []byte, error) {
+func (r *Resolver) Decoder(ctx context.Context, batch *record.Header, rec *record.Record,
+) (typed.Decoder, []byte, error) {
 	if reads := r.cfg.Reads(); reads != r.current.reads {
 		r.current = current{reads: reads}
 	}
@@ -86,7 +91,7 @@ func (r *Resolver) Decoder(ctx context.Context, rec *record.Record) (typed.Decod
 		d, err := r.revision(ctx, ref{subject: subject, version: version}, string(header(payloads.EncodingHeader)))
 		return d, rec.Value, err
 	}
-	if version, ok := stored.SubjectVersion(rec); ok {
+	if version, ok := stored.SubjectVersion(rec); ok && r.isPulsars(batch, rec) {
 		d, err := r.pulsar(ctx, version)
 		return d, rec.Value, err
 	}
@@ -102,6 +107,13 @@ func (r *Resolver) Decoder(ctx context.Context, rec *record.Record) (typed.Decod
 		return nil, nil, err
 	}
 	return r.byID(ctx, rec.Value, nil)
+}
+
+// isPulsars tells the Pulsar headers that the broker has written from copied ones, as pulsar.Ledger.Decode does.
+func (r *Resolver) isPulsars(batch *record.Header, rec *record.Record) bool {
+	own := pulsar.Writer(batch.ProducerID, batch.BaseSequence)
+	writer, named := rec.Header(own.Key)
+	return bytes.Equal(writer, own.Value) || !named && r.cfg.Ledger.Legacy()
 }
 
 // byID serves the records of Confluent's serializers.

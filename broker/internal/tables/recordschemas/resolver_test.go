@@ -100,7 +100,7 @@ type fixture struct {
 func newFixture(t *testing.T, mode settings.Mode, set map[string]string) *fixture {
 	f := &fixture{T: t, registry: &registry{}}
 	f.Resolver = New(Config{Registry: f.registry, Topic: acme.Qualify("orders"), Settings: set, Mode: mode,
-		Reads: func() int64 { return f.reads }})
+		Ledger: pulsar.LedgerOf(0), Reads: func() int64 { return f.reads }})
 	return f
 }
 
@@ -110,7 +110,7 @@ func (f *fixture) decode(value string, headers ...string) (string, error) {
 	for i := 0; i < len(headers); i += 2 {
 		r.Headers = append(r.Headers, record.HeaderField{Key: headers[i], Value: []byte(headers[i+1])})
 	}
-	d, payload, err := f.Decoder(f.Context(), r)
+	d, payload, err := f.Decoder(f.Context(), &record.Header{ProducerID: 7, BaseSequence: 3}, r)
 	if err != nil {
 		return "", err
 	}
@@ -227,6 +227,18 @@ func TestPulsar(t *testing.T) {
 	f.expect("b=hi", `{"b":"hi"}`, add("JSON", schemas.Avro, avroOf("b"))...)
 	f.expect("hi", "hi", add("STRING", schemas.Opaque, `{"type":"STRING"}`)...)
 	f.expectError(true, "PROTOBUF", avroHi, add("PROTOBUF", schemas.Avro, avroOf("c"))...)
+
+	version := add("AVRO", schemas.Avro, avroOf("d"))
+	writtenBy := func(producerID int64) []string {
+		h := pulsar.Writer(producerID, 3)
+		return append([]string{h.Key, string(h.Value)}, version...)
+	}
+	f.expect("d=hi", avroHi, writtenBy(7)...)
+	f.expectError(true, "magic byte", "plain text", writtenBy(8)...)
+	f.expect("a=hi", prefix(1)+avroHi, writtenBy(8)...)
+	f.cfg.Ledger = pulsar.LedgerOf(1)
+	f.expect("d=hi", avroHi, writtenBy(7)...)
+	f.expectError(true, "magic byte", "plain text", version...)
 }
 
 func TestLatest(t *testing.T) {

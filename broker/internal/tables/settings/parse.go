@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,6 +18,9 @@ const Prefix = "iceberg."
 
 // SubjectBytesMax bounds iceberg.subject.
 const SubjectBytesMax = 255
+
+// NameBytesMax bounds iceberg.table.name.
+const NameBytesMax = 255
 
 // Definition describes one setting.
 type Definition struct {
@@ -42,6 +46,10 @@ var Definitions = []Definition{
 	{SubjectKey, "",
 		"The subject whose latest schema iceberg.mode=latest uses. Empty: the topic's name followed by -value.",
 		parseSubject},
+	{TableNameKey, "",
+		"The table's name in an external catalog, of up to 255 letters, digits, _ and -. Some catalogs allow only " +
+			"a-z, 0-9 and _. A table keeps the name with which it was created. Empty: the topic's name.",
+		parseName},
 	{CommitKey, "60000",
 		"The interval between commits to the table, in milliseconds (default 1 minute). An idle topic has no commits. " +
 			"From 100 ms to 1 day.",
@@ -102,6 +110,13 @@ func Backlog(set map[string]string) (maxBytes int64, skip bool) {
 	return t.MaxBacklogBytes, set[BacklogPolicyKey] == "skip"
 }
 
+// Name returns Table.Name. It is cheap.
+func Name(set map[string]string) string {
+	var t Table
+	_ = parseName(&t, set[TableNameKey]) // as in Of
+	return t.Name
+}
+
 func (m Mode) on() bool { return m == Raw || m == Schema || m == Latest }
 
 func parseMode(t *Table, value string) error {
@@ -118,6 +133,17 @@ func parseSubject(t *Table, value string) error {
 		return fmt.Errorf("it must be text of at most %d bytes without control characters", SubjectBytesMax)
 	}
 	t.Subject = value
+	return nil
+}
+
+// tableName has no character that a catalog could take for the end of a namespace.
+var tableName = regexp.MustCompile(`^[A-Za-z0-9_-]*$`)
+
+func parseName(t *Table, value string) error {
+	if len(value) > NameBytesMax || !tableName.MatchString(value) {
+		return fmt.Errorf("it must have at most %d of the characters A-Z, a-z, 0-9, _ and -", NameBytesMax)
+	}
+	t.Name = value
 	return nil
 }
 

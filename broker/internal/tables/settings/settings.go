@@ -9,6 +9,7 @@ const (
 	ModeKey              = "iceberg.mode"
 	StartKey             = "iceberg.start"
 	SubjectKey           = "iceberg.subject"
+	TableNameKey         = "iceberg.table.name"
 	CommitKey            = "iceberg.commit.ms"
 	PartitionByKey       = "iceberg.partition.by"
 	MaxBacklogKey        = "iceberg.max.backlog.bytes"
@@ -35,7 +36,9 @@ type Table struct {
 	// StartAtEnd makes a new table leave out the records that exist when it is created.
 	StartAtEnd bool
 	// Subject is the subject for Latest, without a tenant's prefix. Empty: TOPIC-value.
-	Subject     string
+	Subject string
+	// Name is the name of a new table in an external catalog. Empty: that of the topic.
+	Name        string
 	CommitEvery time.Duration
 	// PartitionBy is empty for a table without partitions.
 	PartitionBy []PartitionField

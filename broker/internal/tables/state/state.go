@@ -31,6 +31,8 @@ type Table struct {
 
 	// External is set if the table is in an external catalog.
 	External bool `json:"external,omitempty"`
+	// Name is iceberg.table.name for an external table. It no longer changes once the table exists.
+	Name string `json:"name,omitempty"`
 	// Pointer is the URI of the current metadata file, if the table is in the built-in catalog.
 	Pointer   string `json:"pointer,omitempty"`
 	TableUUID string `json:"table_uuid,omitempty"`
@@ -45,6 +47,7 @@ type Table struct {
 	CommittedMs int64  `json:"committed_ms,omitempty"`
 
 	Problem string `json:"problem,omitempty"`
+	Warning string `json:"warning,omitempty"`
 	// ProblemSinceMs is the time since which there has been some Problem.
 	ProblemSinceMs int64  `json:"problem_since_ms,omitempty"`
 	Stopped        string `json:"stopped,omitempty"`
@@ -103,6 +106,10 @@ type Removal struct {
 	Location string `json:"location,omitempty"`
 
 	External bool `json:"external,omitempty"`
+	// Name is Table.Name.
+	Name string `json:"name,omitempty"`
+	// FilesAfterMs is set with the Location of an external table. Files up to that time are not the table's.
+	FilesAfterMs int64 `json:"files_after_ms,omitempty"`
 	// Owner, and TableUUID unless it is empty, identify an external table.
 	Owner     Owner  `json:"owner,omitzero"`
 	TableUUID string `json:"table_uuid,omitempty"`

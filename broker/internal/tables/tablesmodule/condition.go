@@ -1,10 +1,12 @@
 package tablesmodule
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/tables"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/settings"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/state"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
@@ -74,7 +76,18 @@ func (v *view) condition() (_ tables.State, reason string) {
 	case !v.table.Exists():
 		return tables.Starting, ""
 	}
-	return tables.Running, ""
+	return tables.Running, cmp.Or(v.table.Warning, v.nameWarning())
+}
+
+func (v *view) nameWarning() string {
+	switch {
+	case v.isRenamed():
+		return fmt.Sprintf("the table keeps the name %q with which it was created: to apply %s, begin a new table "+
+			"with %s", externalName(v.name, v.table.Name), settings.TableNameKey, v.command("drop"))
+	case !v.external && settings.Name(v.topic.Settings) != "":
+		return settings.TableNameKey + " has no effect in the built-in catalog"
+	}
+	return ""
 }
 
 // checkWritable returns a temporary error if there is an obstacle.

@@ -11,6 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/convert"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/recordschemas"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -94,7 +95,8 @@ func (m *Module) onConvert(ctx context.Context, body []byte) ([]byte, error) {
 		},
 		Schemas: func(req *convert.Request) convert.Schemas {
 			return recordschemas.New(recordschemas.Config{Registry: m.cfg.Registry, Topic: v.name,
-				Settings: v.topic.Settings, Mode: req.Mode, Subject: req.Subject, Reads: reads.Load})
+				Settings: v.topic.Settings, Ledger: pulsar.LedgerOf(v.topic.Incarnation), Mode: req.Mode,
+				Subject: req.Subject, Reads: reads.Load})
 		},
 		Open: m.opener(v), Budget: m.budget, RecordsBytesMax: recordsBytesMax, Panics: m.route.Panics,
 	}, req)

@@ -23,6 +23,7 @@
 package tablesmodule
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"runtime"
@@ -209,8 +210,10 @@ func (m *Module) namespaceOf(k tenancy.Key) string {
 	return m.cfg.Namespace + "_" + strings.ReplaceAll(k.Name(), "-", "_")
 }
 
-// externalEntry returns the entry of a topic's table in the external catalog.
-func (m *Module) externalEntry(topic string) format.Catalog {
-	tenant, name := tenancy.Split(topic)
-	return m.cfg.Catalog.Table(m.namespaceOf(tenant), name)
+// externalEntry returns the entry of a topic's table in the external catalog. name is state.Table.Name. Several topics
+// may lead to one entry, so only the table's progress property says whose it is.
+func (m *Module) externalEntry(topic, name string) format.Catalog {
+	return m.cfg.Catalog.Table(m.namespaceOf(tenancy.Of(topic)), externalName(topic, name))
 }
+
+func externalName(topic, name string) string { return cmp.Or(name, tenancy.Local(topic)) }

@@ -68,6 +68,12 @@ func (m *Module) describe(v *view, caller tenancy.Key) tables.Table {
 	if v.topic != nil {
 		out.Mode = settings.Of(v.topic.Settings).Mode
 	}
+	switch {
+	case v.table != nil && v.table.External:
+		out.Name = externalName(v.name, v.table.Name)
+	case v.table == nil && v.external && v.topic != nil:
+		out.Name = externalName(v.name, v.wantedName())
+	}
 	out.State, out.Reason = v.condition()
 	if t := v.table; t != nil {
 		out.Exists = v.isLoadable() || v.external && t.External && t.Exists()
@@ -168,7 +174,7 @@ func (m *Module) checkStillInCatalog(ctx context.Context, v *view) error {
 	if !v.external || !v.table.External || v.table.Stopped == "" || v.table.TableUUID == "" {
 		return nil
 	}
-	t, err := m.loadExternal(ctx, v.name)
+	t, err := m.loadExternal(ctx, v)
 	if errors.Is(err, format.ErrNoTable) || err == nil && t.Metadata.UUID != v.table.TableUUID {
 		return api.Errorf(api.CodePolicyViolation, "cannot resume the table of topic %q: the catalog no longer has it: "+
 			"begin a new one with %s", v.name, v.command("drop"))
@@ -176,10 +182,10 @@ func (m *Module) checkStillInCatalog(ctx context.Context, v *view) error {
 	return nil
 }
 
-func (m *Module) loadExternal(ctx context.Context, topic string) (*format.Table, error) {
+func (m *Module) loadExternal(ctx context.Context, v *view) (*format.Table, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	return m.externalEntry(topic).Load(ctx)
+	return m.externalEntry(v.name, v.table.Name).Load(ctx)
 }
 
 // DropTable implements tables.Operations. The controller deletes the files afterwards.
@@ -213,7 +219,7 @@ func (m *Module) planExternalRemoval(ctx context.Context, v *view, keepFiles boo
 	if !v.external || !v.table.External || v.removing {
 		return nil, nil
 	}
-	t, err := m.loadExternal(ctx, v.name)
+	t, err := m.loadExternal(ctx, v)
 	if errors.Is(err, format.ErrNoTable) {
 		return nil, nil
 	}
@@ -224,10 +230,11 @@ func (m *Module) planExternalRemoval(ctx context.Context, v *view, keepFiles boo
 	switch {
 	case v.mayDrop(owner, t.Metadata.UUID):
 		return &state.Removal{ClusterID: v.clusterID, Topic: v.name, KeepFiles: keepFiles, External: true, Owner: owner,
-			TableUUID: t.Metadata.UUID}, nil
-	case hasTable(v.topic):
+			Name: v.table.Name, TableUUID: t.Metadata.UUID}, nil
+	case hasTable(v.topic) && !v.isRenamed():
 		return nil, api.Errorf(api.CodePolicyViolation, "cannot drop the table of topic %q: the catalog's table of that "+
-			"name belongs to another cluster, topic or program: drop or rename it there, and repeat this command", v.name)
+			"name belongs to another cluster, topic or program: drop or rename it there, or choose another name "+
+			"with %s, and repeat this command", v.name, settings.TableNameKey)
 	}
 	return nil, nil
 }

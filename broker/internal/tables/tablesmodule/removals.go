@@ -1,6 +1,7 @@
 package tablesmodule
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/commit"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/convert"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/format"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/maintain"
@@ -30,7 +32,8 @@ const (
 	purgePage = 1000
 )
 
-// externalRemovalName is equal for the topics whose tables have the same name in an external catalog.
+// externalRemovalName is equal for a topic and its successors, also in a recreated tenant. It does not depend on
+// iceberg.table.name, so that one topic's removal neither holds up nor replaces another's.
 func externalRemovalName(topic string) string {
 	tenant, name := tenancy.Split(topic)
 	return "catalog/" + tenant.Name() + "/" + name
@@ -162,7 +165,7 @@ func (r *remover) purgeBuiltin(ctx context.Context, of *state.Removal) error {
 	return maintain.Purge(ctx, files)
 }
 
-// removeExternal stores the table's location, drops the table, and then purges the location. It updates e.
+// removeExternal stores the table's location, drops the table, and then deletes its files. It updates e.
 func (r *remover) removeExternal(ctx context.Context, e *catalog.Entry[state.Removal]) error {
 	if r.files.Store == nil {
 		return errNoStore
@@ -170,7 +173,7 @@ func (r *remover) removeExternal(ctx context.Context, e *catalog.Entry[state.Rem
 	if err := r.files.Fence.CheckDelete(ctx); err != nil {
 		return err
 	}
-	of, entry := &e.Value, r.externalEntry(e.Value.Topic)
+	of, entry := &e.Value, r.externalEntry(e.Value.Topic, e.Value.Name)
 	t, err := entry.Load(ctx)
 	switch {
 	case errors.Is(err, format.ErrNoTable):
@@ -180,7 +183,9 @@ func (r *remover) removeExternal(ctx context.Context, e *catalog.Entry[state.Rem
 		r.log.Warn("the catalog keeps the table of a dropped name, because it is not this topic's", "topic", of.Topic)
 		return nil
 	default:
-		of.Location, of.TableUUID = t.Metadata.Location, t.Metadata.UUID
+		after, known := commit.FilesAfterMs(t.Metadata)
+		of.Location, of.TableUUID, of.FilesAfterMs = t.Metadata.Location, t.Metadata.UUID, after
+		of.KeepFiles = of.KeepFiles || !known
 		if err := r.store(ctx, e); err != nil {
 			return err
 		}
@@ -191,6 +196,10 @@ func (r *remover) removeExternal(ctx context.Context, e *catalog.Entry[state.Rem
 	if of.KeepFiles || of.Location == "" {
 		return nil
 	}
+	if r.known.Load().sharesLocation(of.TableUUID, of.Location) {
+		r.log.Warn("the files of a dropped table stay, because another table has its location", "topic", of.Topic)
+		return nil
+	}
 	files, err := r.files.openExternal(of.ClusterID, of.Location)
 	if errors.Is(err, format.ErrOutside) {
 		r.log.Warn("the files of a dropped table stay", "topic", of.Topic, "error", err)
@@ -199,7 +208,17 @@ func (r *remover) removeExternal(ctx context.Context, e *catalog.Entry[state.Rem
 	if err != nil {
 		return err
 	}
-	return maintain.Purge(ctx, confirmedFiles{files, func(ctx context.Context) error { return r.confirm(ctx, e) }})
+	confirm := func(ctx context.Context) error { return cmp.Or(r.confirm(ctx, e), confirmAbsent(ctx, entry)) }
+	return maintain.PurgeOwn(ctx, confirmedFiles{files, confirm}, of.FilesAfterMs)
+}
+
+// confirmAbsent fails if another topic or cluster has begun a table of the dropped name.
+func confirmAbsent(ctx context.Context, entry format.Catalog) error {
+	_, err := entry.Load(ctx)
+	if errors.Is(err, format.ErrNoTable) {
+		return nil
+	}
+	return cmp.Or(err, errors.New("the catalog has a table of the dropped name again"))
 }
 
 // store writes a removal unless another controller has done so, and updates its version.
@@ -219,7 +238,7 @@ func (r *remover) confirm(ctx context.Context, e *catalog.Entry[state.Removal]) 
 }
 
 // confirmedFiles lists only files that existed before a successful call of confirm. A catalog may give the next table
-// the same location, but that table begins only when the removal is gone.
+// the same location, and confirm fails once that table may exist.
 type confirmedFiles struct {
 	format.Files
 	confirm func(context.Context) error

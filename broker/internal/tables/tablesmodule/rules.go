@@ -42,6 +42,8 @@ func (v *view) settle(wholeLog func(*metadata.Topic) (bool, error)) error {
 		v.beginAgain(v.table.Replaces)
 	case v.isRestored() && v.isOfTopic() && !v.table.External && !v.external:
 		v.beginAgain(v.table.Location)
+	case !v.table.Exists() && v.isRenamed():
+		v.rename()
 	}
 	if v.isOfTopic() && !v.isRestored() {
 		v.remember()
@@ -80,7 +82,15 @@ func deletesTable(topic *metadata.Topic, t *state.Table) bool {
 
 func (v *view) begin() {
 	v.table = &state.Table{ID: rand.Text(), CreatedMs: v.nowMs, ClusterID: v.clusterID, TopicID: hexID(v.topic.ID),
-		External: v.external}
+		External: v.external, Name: v.wantedName()}
+}
+
+// rename gives a table that does not exist yet the name of the setting. What was wrong with the earlier name is over.
+func (v *view) rename() {
+	t := v.table
+	t.Name, t.Takeover = v.wantedName(), false
+	t.Stopped, t.Problem, t.ProblemSinceMs = "", "", 0
+	t.Resumes++
 }
 
 // beginAgain replaces an object of this topic that describes no table which this cluster could continue.
@@ -178,7 +188,7 @@ func (v *view) ownRemoval() *state.Removal {
 	case v.isRestored():
 		return nil
 	case t.External:
-		return &state.Removal{ClusterID: v.clusterID, Topic: v.name, External: true, Owner: t.Owner(),
+		return &state.Removal{ClusterID: v.clusterID, Topic: v.name, External: true, Name: t.Name, Owner: t.Owner(),
 			TableUUID: t.TableUUID}
 	case t.Location == "":
 		return nil
@@ -206,13 +216,15 @@ func (v *view) mayDrop(owner state.Owner, uuid string) bool {
 	return owner == t.Owner() || takenOver || owner == t.Upstream && owner != state.Owner{}
 }
 
-// inherits implements commit.Source.Inherits. A topic of this cluster never continues the table of another one.
-func (v *view) inherits(clusterID string, topicID [16]byte) bool {
+// inherits implements commit.Source.Inherits. A topic of this cluster never continues the table of another one, and
+// iceberg.table.name opens no table to a takeover that the topic's own ID or name does not.
+func (v *view) inherits(clusterID string, topicID [16]byte, topic string) bool {
 	t := v.table
 	if !t.External || clusterID == v.clusterID {
 		return false
 	}
-	return t.Takeover || t.Upstream == state.Owner{ClusterID: clusterID, TopicID: hexID(topicID)}
+	isCopy := hexID(topicID) == t.TopicID || topic == tenancy.Local(v.name)
+	return t.Takeover && isCopy || t.Upstream == state.Owner{ClusterID: clusterID, TopicID: hexID(topicID)}
 }
 
 // resume ends a stop and a pause.
@@ -287,7 +299,7 @@ func (v *view) publish(p commit.Progress, owned bool) {
 	}
 	t.TableUUID, t.Next = p.TableUUID, slices.Clone(p.Next)
 	t.Rows, t.ErrorRows, t.Missed, t.LastError = p.Rows, p.ErrorRows, p.Missed, v.text(p.LastError)
-	t.Files, t.Bytes, t.CommittedMs = p.Files, p.Bytes, p.CommittedMs
+	t.Files, t.Bytes, t.CommittedMs, t.Warning = p.Files, p.Bytes, p.CommittedMs, v.text(p.Warning)
 	if t.External {
 		t.Location = v.text(p.Location)
 	}

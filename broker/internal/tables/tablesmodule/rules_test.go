@@ -1,6 +1,7 @@
 package tablesmodule
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -339,20 +340,21 @@ func TestRestoredExternalTableIsTakenOverOnce(t *testing.T) {
 	w.becomeCluster("b")
 	w.settle()
 	w.expect(tables.Stopped, "restored", "flotilla table resume orders")
-	if v := w.view(); v.inherits("a", topicID) || v.mayDrop(original, "uuid") {
+	if v := w.view(); v.inherits("a", topicID, "orders") || v.mayDrop(original, "uuid") {
 		t.Fatal("the table is open to the restored cluster before it is resumed")
 	}
 	w.must((*view).resume)
 	w.settle()
 	w.expect(tables.Running)
-	if v := w.view(); !v.inherits("a", topicID) || v.inherits("b", [16]byte{9}) {
+	if v := w.view(); !v.inherits("a", topicID, "orders") || v.inherits("b", [16]byte{9}, "orders") {
 		t.Fatalf("after the resumption: %+v", v.table)
 	}
 	if v := w.view(); !v.mayDrop(original, "uuid") || v.mayDrop(state.Owner{ClusterID: "c", TopicID: "09"}, "uuid") {
 		t.Fatalf("dropping after the resumption: %+v", v.table)
 	}
 	w.commit(10)
-	if v := w.view(); v.inherits("a", topicID) || v.mayDrop(original, "uuid") || v.mayDrop(v.table.Owner(), "other") {
+	v := w.view()
+	if v.inherits("a", topicID, "orders") || v.mayDrop(original, "uuid") || v.mayDrop(v.table.Owner(), "other") {
 		t.Fatalf("after the takeover: %+v", v.table)
 	}
 }
@@ -374,12 +376,12 @@ func TestPromotedMirrorInheritsAnExternalTable(t *testing.T) {
 			t.Fatalf("a mirror may drop its source's table: %+v", v.table)
 		}
 		w.setMirror(metadata.MirrorWritable, epoch+1)
-		if v := w.view(); !v.inherits("source", [16]byte{7}) || v.inherits("source", [16]byte{8}) {
+		if v := w.view(); !v.inherits("source", [16]byte{7}, "orders") || v.inherits("source", [16]byte{8}, "orders") {
 			t.Fatalf("after the promotion: %+v", v.table)
 		}
 		w.commit(record.Offset(epoch))
 		w.settle()
-		if w.view().inherits("source", [16]byte{7}) {
+		if w.view().inherits("source", [16]byte{7}, "orders") {
 			t.Fatal("the table can be taken back from a source that has taken it over again")
 		}
 	}
@@ -456,5 +458,84 @@ func TestMirrorsCopyNoStateOfTables(t *testing.T) {
 	w.drop()
 	if copied := w.objects().Copy(); len(w.objects()) != 2 || len(copied) != 0 {
 		t.Fatalf("of %d objects, a mirror copies %+v", len(w.objects()), copied)
+	}
+}
+
+func TestAWarningLeavesATableRunning(t *testing.T) {
+	w := newWorld(t, "orders", true)
+	w.publish(commit.Progress{TableUUID: "uuid", Warning: "merging files"}, true)
+	w.base.nowMs += 2 * retryingWarnAfter.Milliseconds()
+	w.expect(tables.Running, "merging files")
+	w.commit(10)
+	if v := w.view(); v.table.Warning != "" || v.warning() != "" {
+		t.Fatalf("the table is %+v", v.table)
+	}
+}
+
+func TestTheNameIsFixedOnceTheTableExists(t *testing.T) {
+	w := newWorld(t, "Orders.v1", true)
+	setName := func(name string) {
+		w.base.topic.Settings[settings.TableNameKey] = name
+		w.settle()
+	}
+	setName("taken")
+	old := (&worker{}).newSession(w.view())
+	w.publish(commit.Progress{Stopped: "another topic's"}, false)
+	setName("orders")
+	w.expect(tables.Starting)
+	if err := old.checkTerm(w.view()); !errors.Is(err, errSuperseded) {
+		t.Fatalf("the committer of the earlier name: %v", err)
+	}
+	w.commit(10)
+	setName("later")
+	w.expect(tables.Running, `keeps the name "orders"`)
+	w.drop()
+	if r := w.removals(); len(r) != 1 || r[0].Value.Name != "orders" || w.table().Name != "later" {
+		t.Fatalf("removals %+v, table %+v", r, w.table())
+	}
+
+	w = newWorld(t, "orders", false)
+	setName("other")
+	w.commit(10)
+	w.expect(tables.Running, "no effect")
+}
+
+func TestANameOpensNoOtherTopicsTable(t *testing.T) {
+	w := newWorld(t, "orders", true)
+	w.base.topic.Settings[settings.TableNameKey] = "payments"
+	w.settle()
+	w.publish(commit.Progress{Stopped: "another topic's"}, false)
+	w.must((*view).resume)
+	v, other := w.view(), [16]byte{9}
+	for _, cluster := range []string{"a", "b"} {
+		owner := state.Owner{ClusterID: cluster, TopicID: hexID(other)}
+		if v.inherits(cluster, other, "payments") || v.mayDrop(owner, "uuid") {
+			t.Errorf("the table of cluster %s is open to %+v", cluster, v.table)
+		}
+	}
+	if !v.inherits("b", other, "orders") {
+		t.Error("a copy of the topic cannot take its table over")
+	}
+}
+
+type refusingCatalog struct{ format.Catalog }
+
+func (refusingCatalog) Load(context.Context) (*format.Table, error) { return nil, format.ErrNoTable }
+
+func TestARefusedNamePointsToTheSetting(t *testing.T) {
+	e := &externalTable{Catalog: refusingCatalog{}}
+	e.suspectName.Store(!portableName.MatchString("sensor-readings"))
+	_, err := e.Load(t.Context())
+	if !errors.Is(err, format.ErrNoTable) || !strings.Contains(err.Error(), settings.TableNameKey) {
+		t.Fatalf("got %v", err)
+	}
+}
+
+func TestSharesLocation(t *testing.T) {
+	s := &snapshot{entries: map[string]state.Entry{
+		"orders": {Value: state.Table{External: true, TableUUID: "one", Location: "s3a://lake/t/"}}}}
+	if !s.sharesLocation("two", "s3://lake/t") || s.sharesLocation("one", "s3://lake/t") ||
+		s.sharesLocation("two", "s3://lake/t/inner") {
+		t.Fatal("only another table at the same location shares it")
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"regexp"
 	"sync/atomic"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -17,7 +19,8 @@ import (
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-// term identifies what a committer was started for. It changes with a drop, a resumption and a switchover.
+// term identifies what a committer was started for. It changes with a drop, a resumption, a new name and a
+// switchover.
 type term struct {
 	id          string
 	resumes     int64
@@ -47,7 +50,10 @@ func (s *session) config(v *view) commit.Config {
 		Logger: m.log, OrphanAge: m.cfg.OrphanAge, MaintainEvery: m.cfg.MaintainEvery,
 		Panics: m.route.Panics}
 	if v.external {
-		cfg.Catalog = &externalTable{m.externalEntry(s.name), s}
+		entry := &externalTable{Catalog: m.externalEntry(s.name, v.table.Name), session: s}
+		entry.suspectName.Store(!v.table.Exists() && !portableName.MatchString(externalName(s.name, v.table.Name)))
+		cfg.Catalog = entry
+		cfg.SharesLocation = func(t *format.Metadata) bool { return m.known.Load().sharesLocation(t.UUID, t.Location) }
 	} else {
 		cfg.Catalog = builtin.New(builtin.Config{Pointer: s, Parent: v.parent, Open: cfg.Open, Now: m.host.Now})
 	}
@@ -69,23 +75,25 @@ func (s *session) checkWritable(v *view) error {
 	return v.checkWritable()
 }
 
-// writable returns the current view if the committer may commit. It goes by the fence's last result, so that an outage
-// of the store is a problem that the committer reports. Each write asks the fence itself.
-func (s *session) writable(ctx context.Context) (*view, error) {
-	v, err := s.m.currentView(ctx, s.name)
-	if err != nil {
-		return nil, err
-	}
-	if v.fenced {
-		return nil, objectstore.ErrFenced
-	}
-	return v, s.checkWritable(v)
-}
-
 // Source implements commit.Cluster.
 func (s *session) Source(ctx context.Context) (commit.Source, error) {
-	v, err := s.writable(ctx)
+	if _, err := s.m.route.UpToDate(ctx); err != nil {
+		return commit.Source{}, err
+	}
+	return s.LocalSource()
+}
+
+// LocalSource implements commit.Cluster. It goes by the fence's last result, so that an outage of the store is a
+// problem that the committer reports. Each write asks the fence itself.
+func (s *session) LocalSource() (commit.Source, error) {
+	v, err := s.m.viewOf(s.m.route.Metadata.Latest(), s.name)
 	if err != nil {
+		return commit.Source{}, err
+	}
+	if v.fenced {
+		return commit.Source{}, objectstore.ErrFenced
+	}
+	if err := s.checkWritable(v); err != nil {
 		return commit.Source{}, err
 	}
 	source := commit.Source{ClusterID: v.clusterID, Topic: v.name, TopicID: v.topic.ID,
@@ -164,7 +172,12 @@ func (s *session) Swap(ctx context.Context, old, next string) error {
 type externalTable struct {
 	format.Catalog
 	session *session
+	// suspectName is set while the catalog may be refusing the table for its name.
+	suspectName atomic.Bool
 }
+
+// portableName matches the names that all known catalogs allow.
+var portableName = regexp.MustCompile(`^[a-z0-9_]+$`)
 
 func (e *externalTable) Load(ctx context.Context) (*format.Table, error) {
 	return e.note(e.Catalog.Load(ctx))
@@ -185,15 +198,19 @@ func (e *externalTable) Commit(ctx context.Context, c format.Commit) (*format.Ta
 }
 
 func (e *externalTable) check(ctx context.Context) error {
-	if _, err := e.session.writable(ctx); err != nil {
+	if _, err := e.session.Source(ctx); err != nil {
 		return err
 	}
 	return e.session.m.files.Fence.CheckWrite(ctx)
 }
 
 func (e *externalTable) note(t *format.Table, err error) (*format.Table, error) {
-	if err == nil {
+	switch {
+	case err == nil:
+		e.suspectName.Store(false)
 		e.session.owned.Store(ownerOf(t.Metadata) == e.session.owner)
+	case e.suspectName.Load(): // The advice comes first, because a long text loses its end.
+		err = fmt.Errorf("if the catalog allows only a-z, 0-9 and _ in names, set %s: %w", settings.TableNameKey, err)
 	}
 	return t, err
 }

@@ -64,6 +64,18 @@ func isBelow(parent, uri string) bool {
 	return err == nil
 }
 
+// sharesLocation reports whether an external table with another UUID has a location. Nothing tells the files of such
+// tables apart.
+func (s *snapshot) sharesLocation(tableUUID, location string) bool {
+	spelling := func(uri string) string { return format.Canonical(strings.TrimRight(uri, "/")) }
+	for _, e := range s.entries {
+		if t := &e.Value; t.External && t.TableUUID != tableUUID && spelling(t.Location) == spelling(location) {
+			return true
+		}
+	}
+	return false
+}
+
 // opener returns the function that opens the location of a view's table.
 func (m *Module) opener(v *view) func(location string) (format.Files, error) {
 	clusterID, topic := v.clusterID, v.name
@@ -86,7 +98,7 @@ func (l *locations) openBuiltin(clusterID, topic, location string) (format.Files
 	return format.NewFiles(l.Store, l.Root, location)
 }
 
-// openExternal opens a location that a catalog has chosen. A purge empties that location, so it must have none of the
+// openExternal opens a location that a catalog has chosen. Files are deleted there, so it must have none of the
 // cluster's own objects.
 func (l *locations) openExternal(clusterID, location string) (format.Files, error) {
 	if l.Store == nil {

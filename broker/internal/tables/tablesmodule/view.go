@@ -57,6 +57,19 @@ func (v *view) isOfTopic() bool {
 	return v.table != nil && v.topic != nil && v.table.TopicID == hexID(v.topic.ID)
 }
 
+// wantedName returns the state.Table.Name for a new table. The topic must exist.
+func (v *view) wantedName() string {
+	if !v.external {
+		return ""
+	}
+	return settings.Name(v.topic.Settings)
+}
+
+// isRenamed reports whether a new table of the topic would have another name than the object's.
+func (v *view) isRenamed() bool {
+	return externalName(v.name, v.wantedName()) != externalName(v.name, v.table.Name)
+}
+
 // isRestored reports whether the object comes from another cluster's backup.
 func (v *view) isRestored() bool { return v.table.ClusterID != v.clusterID }
 

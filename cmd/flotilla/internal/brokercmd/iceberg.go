@@ -10,7 +10,8 @@ import (
 // registerIceberg adds the flags for the Iceberg tables of topics.
 func registerIceberg(fs *pflag.FlagSet, c *broker.IcebergConfig) {
 	fs.StringVar(&c.Catalog, "iceberg-catalog", "",
-		"URL of the Iceberg REST catalog that gets the tables of topics; empty: the built-in catalog")
+		"URL of the Iceberg REST catalog that gets the tables of topics, with ?prefix=PREFIX at its end if the "+
+			"catalog needs a prefix that it does not announce; empty: the built-in catalog")
 	fs.StringVar(&c.Warehouse, "iceberg-catalog-warehouse", "", "warehouse in that catalog; empty: its default")
 	fs.StringVar(&c.Auth, "iceberg-catalog-auth", "",
 		"authentication at that catalog: none, token, oauth2 or sigv4; empty: none")

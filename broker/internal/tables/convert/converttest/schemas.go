@@ -22,7 +22,7 @@ type Schemas struct {
 }
 
 // Decoder implements convert.Schemas.
-func (s *Schemas) Decoder(_ context.Context, r *record.Record) (typed.Decoder, []byte, error) {
+func (s *Schemas) Decoder(_ context.Context, _ *record.Header, r *record.Record) (typed.Decoder, []byte, error) {
 	at := bytes.IndexAny(r.Value, "=:")
 	if at < 1 {
 		return nil, nil, fmt.Errorf("%w: %s has no schema", convert.ErrUndecodable, r.Value)
