@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/flotilla-log/flotilla/proto/schema/internal/avro"
 	"github.com/flotilla-log/flotilla/proto/schema/typed"
 )
 
@@ -24,7 +25,8 @@ func (s *Schema) Decoder(indexes []int) (_ typed.Decoder, err error) {
 }
 
 // JSONDecoder returns a decoder of JSON text. Its type equals that of Decoder. It reads what FromMixedJSON does, also
-// after a byte order mark. So a field that an Avro or Protobuf schema lacks is an error.
+// after a byte order mark. So a field that an Avro or Protobuf schema lacks is an error. Unlike FromMixedJSON,
+// it takes an Avro decimal or duration in a string of printable characters for text: "12.34" is 12.34.
 func (s *Schema) JSONDecoder(indexes []int) (typed.Decoder, error) {
 	inner, err := s.Decoder(indexes)
 	if err != nil {
@@ -55,9 +57,17 @@ type jsonDecoder struct {
 func (d jsonDecoder) Decode(text []byte) (_ typed.Value, err error) {
 	payload := bytes.TrimPrefix(text, []byte("\uFEFF"))
 	if d.schema.typ != JSON {
-		if payload, err = d.schema.FromMixedJSON(payload, d.indexes); err != nil {
+		if payload, err = d.encode(payload); err != nil {
 			return typed.Value{}, err
 		}
 	}
 	return d.Decoder.Decode(payload)
+}
+
+func (d jsonDecoder) encode(text []byte) (_ []byte, err error) {
+	defer classify(ErrPayload, &err)
+	if a, ok := d.schema.parsed.(*avro.Schema); ok {
+		return a.FromPlainJSON(text)
+	}
+	return d.schema.parsed.FromJSON(text, d.indexes)
 }

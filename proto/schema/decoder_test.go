@@ -91,6 +91,20 @@ func TestDecoders(t *testing.T) {
 	}
 }
 
+func TestJSONDecoderReadsQuotedDecimals(t *testing.T) {
+	for _, c := range []struct{ schema, columns, input, result string }{
+		{decimal(9, 2), "decimal(9,2)", `"12.34"`, "1234"},
+		{decimal(9, 2), "decimal(9,2)", `"\u0004Ò"`, "1234"},
+		{`["null",` + decimal(9, 2) + `]`, "decimal(9,2)", `"12"`, "1200"},
+		{`["null",` + fixedDecimal + `]`, "decimal(9,2)", `"-12.5"`, "-1250"},
+		{decimal(9, 2), "decimal(9,2)", `"12,34"`, "!write a number such as"},
+		{decimal(9, 2), "decimal(9,2)", `"1.234"`, "!digits after the point"},
+		{duration, "{months:long days:long milliseconds:long}", `"P1D"`, "{0 1 0}"},
+	} {
+		wantDecoded(t, decodersOf(t, mustParse(t, Avro, c.schema)).text, c.columns, c.input, c.result)
+	}
+}
+
 func TestDecoderSelectsMessage(t *testing.T) {
 	s := mustParse(t, Protobuf, proto3("int32 a = 1;")+"message N { message Inner { string b = 1; } }")
 	d := decodersOf(t, s, 1, 0)
@@ -250,6 +264,9 @@ func (d decoders) check(t *testing.T, data []byte) {
 	text, err := d.schema.ToJSON(data, nil)
 	if err != nil {
 		return
+	}
+	if _, err := d.schema.FromMixedJSON(text, nil); err != nil {
+		return // The bytes of a decimal may look like a number.
 	}
 	if again, err := shown(t, d.text, text); err == nil && again != got {
 		t.Fatalf("%q as %s: got %s, and %s from %s", data, d.schema.Text(), got, again, text)

@@ -44,7 +44,10 @@ const (
 	input
 	readableInput
 	mixedInput
+	plainInput // mixedInput, in which a string that may be text or bytes is text
 )
+
+func (p purpose) isMixed() bool { return p == mixedInput || p == plainInput }
 
 type encoder struct {
 	purpose   purpose
@@ -70,7 +73,7 @@ func (e *encoder) value(n *node, v any, depth int) error {
 		return e.union(n, v, depth)
 	case e.purpose == readableInput && n.logical.name != "" && !e.inDefault:
 		return e.logicalValue(n, v, depth)
-	case e.purpose == mixedInput && n.logical.name != "" && !e.inDefault:
+	case e.purpose.isMixed() && n.logical.name != "" && !e.inDefault:
 		return e.mixedValue(n, v, depth)
 	}
 	if err := e.plain(n, v, depth); err != nil {
@@ -257,7 +260,7 @@ func (e *encoder) union(n *node, v any, depth int) error {
 			return e.value(n.children[i], o.Values[o.Keys[0]], depth+1)
 		}
 	}
-	if e.purpose == mixedInput && !e.inDefault {
+	if e.purpose.isMixed() && !e.inDefault {
 		if i := e.standardBranch(n, v, depth+1); i >= 0 {
 			e.integer(i)
 			return e.value(n.children[i], v, depth+1)

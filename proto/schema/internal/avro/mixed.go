@@ -18,11 +18,17 @@ import (
 var writtenText = regexp.MustCompile(`^[ -~]*$|^[\s\x{a0}¢£¥.,+-]*\d[\s\x{a0}¢£¥\d.,]*$`)
 
 // FromMixedJSON converts mixed JSON to the binary encoding.
-func (s *Schema) FromMixedJSON(text []byte) ([]byte, error) {
+func (s *Schema) FromMixedJSON(text []byte) ([]byte, error) { return s.fromMixedJSON(text, mixedInput) }
+
+// FromPlainJSON is FromMixedJSON for the JSON of programs that do not know Avro. It takes a string that may be text or
+// bytes for text, so "12" is the number 12.
+func (s *Schema) FromPlainJSON(text []byte) ([]byte, error) { return s.fromMixedJSON(text, plainInput) }
+
+func (s *Schema) fromMixedJSON(text []byte, purpose purpose) ([]byte, error) {
 	if err := format.CheckSurrogates(text); err != nil {
 		return nil, err
 	}
-	return s.fromJSON(text, mixedInput)
+	return s.fromJSON(text, purpose)
 }
 
 // mixedValue encodes either form of a logical type.
@@ -43,6 +49,9 @@ func (e *encoder) mixedValue(n *node, v any, depth int) error {
 func (e *encoder) byteString(n *node, text string, depth int) error {
 	e.steps -= len(text) / 16
 	if writtenText.MatchString(text) {
+		if e.purpose == plainInput {
+			return e.logicalValue(n, text, depth)
+		}
 		remedy := "turn on the option readable"
 		if n.logical.isDecimal() {
 			remedy = "write the number without quotes, or " + remedy
