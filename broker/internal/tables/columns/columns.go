@@ -23,6 +23,13 @@ const (
 	// MaxDepth is the number of structs, lists and maps that may enclose a column. A list takes two of Parquet's 255
 	// definition levels.
 	MaxDepth = 100
+	// MaxPartitionValueBytes limits a partition value, which each manifest entry and the manifest list repeat.
+	MaxPartitionValueBytes = 1024
+
+	// maxSchemaBytes limits the JSON of a schema. A manifest's header holds it, and the Avro library allows 1 MiB there.
+	maxSchemaBytes = 1_000_000
+	// maxHistoryBytes limits the JSON of all of a table's schemas to half of a metadata file.
+	maxHistoryBytes = 16 << 20
 )
 
 const (

@@ -215,6 +215,40 @@ func TestSpec(t *testing.T) {
 	}
 }
 
+func TestSpecSkipsTermsThatCouldStopTheTable(t *testing.T) {
+	s := evolve(t, Base(), structOf(decimal(9, 2), "a", "b"))
+	for term, reason := range map[string]string{
+		"identity b":                              "only one term",
+		"truncate[10] b":                          "precision",
+		"identity flotilla.key":                   "any length",
+		"truncate[1025] flotilla.raw":             "any length",
+		"truncate[2000000000] flotilla.partition": "width for an int",
+	} {
+		spec, skipped := Spec(s, nil, 0, terms("identity a", term, "bucket[4] b", "truncate[1024] flotilla.key"))
+		if spec.NumFields() != 3 || len(skipped) != 1 || !strings.Contains(skipped[0], reason) {
+			t.Errorf("%s: got %s, and skipped %q", term, spec, skipped)
+		}
+	}
+}
+
+func TestEvolveLimitsTheSizeOfSchemas(t *testing.T) {
+	var names []string
+	for i := range 1000 {
+		names = append(names, fmt.Sprint(strings.Repeat("\x01", 250), i))
+	}
+	_, _, err := Evolve(Base(), 0, structOf(Raw, names...))
+	if !errors.Is(err, ErrIncompatible) || !strings.Contains(err.Error(), "a schema of more than") {
+		t.Errorf("a large schema: %v", err)
+	}
+	fields := evolve(t, Base(), structOf(Raw, names[:100]...)).Fields()
+	evolve(t, iceberg.NewSchema(50, fields...), Raw)
+	old := iceberg.NewSchema(200, fields...)
+	evolve(t, old, structOf(Raw, names[0]))
+	if _, _, err := Evolve(old, 0, Raw); !errors.Is(err, ErrIncompatible) {
+		t.Errorf("a long history: %v", err)
+	}
+}
+
 func FuzzNames(f *testing.F) {
 	f.Add("a", "A", "a.b")
 	f.Add("ſ", "S", "")

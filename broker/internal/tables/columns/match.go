@@ -1,6 +1,7 @@
 package columns
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -29,10 +30,31 @@ func Evolve(s *iceberg.Schema, lastColumnID int, t *typed.Type) (*iceberg.Schema
 	if !m.changed {
 		return s, lastColumnID, nil
 	}
-	return iceberg.NewSchemaWithIdentifiers(s.ID, slices.Clone(s.IdentifierFieldIDs), fields...), m.lastID, nil
+	next := iceberg.NewSchemaWithIdentifiers(s.ID, slices.Clone(s.IdentifierFieldIDs), fields...)
+	if err := checkSize(next); err != nil {
+		return nil, lastColumnID, err
+	}
+	return next, m.lastID, nil
 }
 
-// Match maps AsRow(t) to the columns of s. It returns false if s must evolve first, and fails if Evolve would.
+// checkSize refuses a schema with which the table could no longer commit. The schema still has the ID of its
+// predecessor. IDs count from 0 and schemas grow, which bounds the size of the earlier ones.
+func checkSize(s *iceberg.Schema) error {
+	data, err := json.Marshal(s)
+	switch {
+	case err != nil:
+		return incompatible(nil, "has no form in Iceberg: %v", err)
+	case len(data) > maxSchemaBytes:
+		return incompatible(nil, "would give the table a schema of more than %d bytes", maxSchemaBytes)
+	case s.ID+2 > maxHistoryBytes/len(data):
+		return incompatible(nil, "needs a new schema, and a table can have only %d schemas of %d bytes",
+			maxHistoryBytes/len(data), len(data))
+	}
+	return nil
+}
+
+// Match maps AsRow(t) to the columns of s. It returns false if s must evolve first. It fails if Evolve would, except
+// that it does not check the size of the new schema.
 func Match(s *iceberg.Schema, t *typed.Type) (Mapping, bool, error) {
 	m := matcher{lastID: s.HighestFieldID()}
 	_, parts, err := m.matchRow(s, t)

@@ -12,7 +12,8 @@ import (
 )
 
 // Spec returns the partition spec for iceberg.partition.by. A field that an earlier spec has keeps its ID. Terms whose
-// column the schema lacks, or whose transform does not fit it, are left out and described in skipped.
+// column the schema lacks, whose transform does not fit it, or with which a record could stop the table, are left out
+// and described in skipped.
 //
 // If an earlier spec has the same fields, the result has its ID, and otherwise the next one.
 func Spec(s *iceberg.Schema, earlier []iceberg.PartitionSpec, lastPartitionID int, by []settings.PartitionField,
@@ -44,6 +45,7 @@ type specBuilder struct {
 	columns         []iceberg.NestedField
 	earlier, fields []iceberg.PartitionField
 	lastID          int
+	hasDecimal      bool // among the types of fields
 }
 
 func (b *specBuilder) add(term settings.PartitionField) error {
@@ -67,6 +69,9 @@ func (b *specBuilder) add(term settings.PartitionField) error {
 			return fmt.Errorf("the table is already partitioned by %s of the column", f.Transform)
 		}
 	}
+	if err := b.checkValues(column.Type, path, transform); err != nil {
+		return err
+	}
 	field := iceberg.PartitionField{SourceIDs: []int{column.ID}, Transform: transform, Name: fieldName(path, transform)}
 	same := slices.IndexFunc(b.earlier, func(f iceberg.PartitionField) bool {
 		return f.SourceID() == column.ID && f.Transform.Equals(transform)
@@ -81,7 +86,37 @@ func (b *specBuilder) add(term settings.PartitionField) error {
 		field.Name = fmt.Sprintf("%s_%d", withReservedPrefix(identifier(field.Name)), field.FieldID)
 	}
 	b.fields = append(b.fields, field)
+	b.hasDecimal = b.hasDecimal || isDecimal(transform.ResultType(column.Type))
 	return nil
+}
+
+// maxIntWidth is the largest width for which the 32-bit arithmetic of truncate in iceberg-go cannot overflow.
+const maxIntWidth = 1 << 30
+
+// checkValues refuses a term whose values a manifest cannot always hold.
+func (b *specBuilder) checkValues(source iceberg.Type, path []string, transform iceberg.Transform) error {
+	result := transform.ResultType(source)
+	truncate, truncates := transform.(iceberg.TruncateTransform)
+	// An error row keeps the key and has the raw value, so it is no remedy if one of them is too long.
+	recordBytes := path[0] == RecordColumn && result.Equals(iceberg.PrimitiveTypes.Binary)
+	switch {
+	case truncates && isDecimal(result):
+		return errors.New("a truncated negative decimal can exceed the column's precision")
+	case isDecimal(result) && b.hasDecimal:
+		// iceberg-go gives the Avro types of all decimals one name, which a manifest may define only once.
+		return errors.New("only one term can have decimal values")
+	case truncate.Width > maxIntWidth && result.Equals(iceberg.PrimitiveTypes.Int32):
+		return fmt.Errorf("the width for an int must be at most %d", maxIntWidth)
+	case recordBytes && (!truncates || truncate.Width > MaxPartitionValueBytes):
+		return fmt.Errorf("the column's values can have any length, so use bucket, or truncate with a width up to %d",
+			MaxPartitionValueBytes)
+	}
+	return nil
+}
+
+func isDecimal(t iceberg.Type) bool {
+	_, ok := t.(iceberg.DecimalType)
+	return ok
 }
 
 // redundant reports whether Iceberg refuses two transforms of one column in a spec.
