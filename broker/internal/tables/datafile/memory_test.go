@@ -100,6 +100,20 @@ func TestMemoryOfRowGroup(t *testing.T) {
 	}
 }
 
+func TestMemoryOfManyHeaders(t *testing.T) {
+	l, err := newLayout(columns.Base())
+	check(t, err)
+	s, rec := newShredder(l), &record.Record{Headers: make([]record.HeaderField, 100_000)}
+	meter := newHeapMeter()
+	check(t, s.shred(&Row{Record: rec}))
+	meter.sample()
+	if meter.peak > 4<<20 {
+		t.Errorf("shredding took %d bytes", meter.peak)
+	}
+	runtime.KeepAlive(s)
+	runtime.KeepAlive(rec)
+}
+
 func TestMemoryOfMerge(t *testing.T) {
 	files, r := newTestFiles(), rand.New(rand.NewPCG(1, 0))
 	cfg := Config{Files: files, Schema: evolve(t, columns.Base(), columns.Raw), MemoryBytes: 16 << 20}

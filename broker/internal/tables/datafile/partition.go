@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/iceberg-go"
 
+	"github.com/flotilla-log/flotilla/broker/internal/tables/columns"
 	"github.com/flotilla-log/flotilla/proto/schema/typed"
 )
 
@@ -19,6 +20,8 @@ type partitionSource struct {
 	iceberg.PartitionField
 	leaf       *column
 	sourceType iceberg.Type
+	// inPayload is set if an error row has null in the column.
+	inPayload bool
 }
 
 func newPartitioner(l *layout, s *iceberg.Schema, spec iceberg.PartitionSpec) (*partitioner, error) {
@@ -39,12 +42,15 @@ func newPartitioner(l *layout, s *iceberg.Schema, spec iceberg.PartitionSpec) (*
 		if !primitive || !f.Transform.CanTransform(source) {
 			return nil, fmt.Errorf("the partition field %s cannot apply %s to its column", f.Name, f.Transform)
 		}
-		p.fields = append(p.fields, partitionSource{PartitionField: f, leaf: leaf, sourceType: source})
+		record := l.byID[l.record.ID]
+		inPayload := leaf.first < record.first || leaf.first >= record.end
+		p.fields = append(p.fields, partitionSource{PartitionField: f, leaf: leaf, sourceType: source, inPayload: inPayload})
 	}
 	return p, nil
 }
 
 // keyOf returns a cell for each partition value of the shredder's row. The result is valid until the next call.
+// It fails for a payload that has no usable partition value.
 func (p *partitioner) keyOf(s *shredder) ([]byte, error) {
 	p.key = p.key[:0]
 	for i := range p.fields {
@@ -56,7 +62,7 @@ func (p *partitioner) keyOf(s *shredder) ([]byte, error) {
 		}
 		value, err := f.apply(value)
 		if err != nil {
-			return nil, fmt.Errorf("the partition field %s: %w", f.Name, err)
+			return nil, fmt.Errorf("the partition field %.80s: %w", f.Name, err)
 		}
 		p.key = appendCell(p.key, 0, 0, value)
 	}
@@ -72,7 +78,20 @@ func (f *partitionSource) apply(value []byte) ([]byte, error) {
 	if !result.Valid {
 		return nil, fmt.Errorf("%s has no result for a value of the type %s", f.Transform, f.sourceType)
 	}
-	return result.Val.MarshalBinary()
+	transformed, err := result.Val.MarshalBinary()
+	if err != nil || !f.inPayload {
+		return transformed, err
+	}
+	_, truncates := f.Transform.(iceberg.TruncateTransform)
+	isInteger := f.leaf.Kind == typed.Int || f.leaf.Kind == typed.Long
+	switch {
+	case len(transformed) > columns.MaxPartitionValueBytes:
+		return nil, fmt.Errorf("the value has more than %d bytes", columns.MaxPartitionValueBytes)
+	case truncates && isInteger && toInt(transformed) > toInt(value):
+		// The result has wrapped around, so a query for negative values would skip the row.
+		return nil, fmt.Errorf("%s of %d is below the range of the type %s", f.Transform, toInt(value), f.sourceType)
+	}
+	return transformed, nil
 }
 
 // values returns the partition values in a key, for a DataFile.

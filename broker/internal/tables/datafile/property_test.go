@@ -95,11 +95,15 @@ func (g *generator) value(t *typed.Type) (v typed.Value) {
 	switch t.Kind {
 	case typed.Bool:
 		v.Int = g.Int64N(2)
-	case typed.Int, typed.Date:
+	case typed.Int:
 		v.Int = int64(int32(g.Uint32()))
+	case typed.Date:
+		v.Int = firstDay + g.Int64N(lastDay-firstDay+1)
+	case typed.Timestamp, typed.TimestampTZ:
+		v.Int = firstMicros + g.Int64N(lastMicros-firstMicros+1)
 	case typed.Time:
 		v.Int = g.Int64N(86_400_000_000)
-	case typed.Long, typed.Timestamp, typed.TimestampTZ:
+	case typed.Long:
 		v.Int = int64(g.Uint64())
 	case typed.Float:
 		v.Float = float64(float32(g.NormFloat64()))

@@ -2,6 +2,7 @@ package datafile
 
 import (
 	"encoding/binary"
+	"fmt"
 	"math"
 	"strings"
 
@@ -13,6 +14,14 @@ import (
 // maxRowCells limits the cells of one payload. A null struct has a cell for each of its leaves, so a short list of
 // nulls could otherwise take gigabytes.
 const maxRowCells = 1 << 21
+
+// Dates and timestamps are from the years 1 to 9999. Engines fail a whole query for one value beyond their range, and
+// this is the range of SQL and of Python.
+const (
+	firstDay, lastDay       = -719_162, 2_932_896
+	microsPerDay            = 86_400_000_000
+	firstMicros, lastMicros = firstDay * microsPerDay, (lastDay+1)*microsPerDay - 1
+)
 
 // The indexes of the fields of columns.Record.
 const (
@@ -68,9 +77,12 @@ type shredder struct {
 	starts []int
 	// cellsLeft becomes negative if a payload has too many cells.
 	cellsLeft int
+	// outOfRange is a leaf with a date or a timestamp beyond the range, or nil.
+	outOfRange *column
 
 	recordValues [recordFields]typed.Value
-	headers      []typed.Value
+	header       [1]typed.Value
+	headerFields [2]typed.Value
 	text         []byte
 }
 
@@ -78,12 +90,12 @@ func newShredder(l *layout) *shredder {
 	return &shredder{layout: l, record: l.bind(columns.Record, l.record), starts: make([]int, len(l.leaves))}
 }
 
-// shred returns false if the payload has more than maxRowCells cells.
-func (s *shredder) shred(row *Row) bool {
+// shred fails if no row can hold the payload. It never fails for an error row.
+func (s *shredder) shred(row *Row) error {
 	if cap(s.row) > chunkBytes {
-		s.row, s.headers, s.text = nil, nil, nil
+		s.row, s.text = nil, nil
 	}
-	s.row = s.row[:0]
+	s.row, s.outOfRange = s.row[:0], nil
 	s.cellsLeft = math.MaxInt
 	s.addRecord(row)
 	s.cellsLeft = maxRowCells
@@ -99,7 +111,13 @@ func (s *shredder) shred(row *Row) bool {
 	default:
 		s.add(&row.Binding.row, &row.Value, 0)
 	}
-	return s.cellsLeft >= 0
+	switch {
+	case s.cellsLeft < 0:
+		return fmt.Errorf("the record has more than %d values, including nulls", maxRowCells)
+	case s.outOfRange != nil:
+		return fmt.Errorf("the column %.100s has a value outside the years 1 to 9999", strings.Join(s.outOfRange.path, "."))
+	}
+	return nil
 }
 
 // value returns the value of a leaf outside lists and maps, or nil.
@@ -112,20 +130,19 @@ func nullable(b []byte) typed.Value { return typed.Value{Null: b == nil, Bytes: 
 
 func (s *shredder) addRecord(row *Row) {
 	r := row.Record
-	s.text, s.headers = s.text[:0], append(s.headers[:0], make([]typed.Value, 3*len(r.Headers))...)
-	headers, fields := s.headers[:len(r.Headers)], s.headers[len(r.Headers):]
-	for i, h := range r.Headers {
-		fields[2*i], fields[2*i+1] = s.validText(h.Key), nullable(h.Value)
-		headers[i].Items = fields[2*i : 2*i+2]
+	s.text = s.text[:0]
+	var first []typed.Value
+	if len(r.Headers) > 0 {
+		s.setHeader(r.Headers[0])
+		first = s.header[:]
 	}
-	const maxMillis = math.MaxInt64 / 1000
-	noTimestamp := r.Timestamp == record.NoTimestamp || r.Timestamp > maxMillis || r.Timestamp < -maxMillis
+	noTimestamp := r.Timestamp == record.NoTimestamp || r.Timestamp < firstMicros/1000 || r.Timestamp > lastMicros/1000
 	s.recordValues = [recordFields]typed.Value{
 		partitionField: {Int: int64(row.Partition)},
 		offsetField:    {Int: int64(r.Offset)},
 		timestampField: {Null: noTimestamp, Int: r.Timestamp * 1000},
 		keyField:       nullable(r.Key),
-		headersField:   {Items: headers},
+		headersField:   {Items: first},
 		errorField:     {Null: true},
 		rawField:       {Null: true},
 	}
@@ -133,8 +150,20 @@ func (s *shredder) addRecord(row *Row) {
 		s.recordValues[errorField], s.recordValues[rawField] = s.validText(row.Error), nullable(r.Value)
 	}
 	s.add(&s.record, &typed.Value{Items: s.recordValues[:]}, 0)
+	// The other headers follow one by one, because their values would take a hundred times their size in a record.
+	list := &s.record.parts[headersField]
+	for _, h := range r.Headers[len(first):] {
+		s.text = s.text[:0]
+		s.setHeader(h)
+		s.add(&list.parts[0], &s.header[0], list.column.repetition+1)
+	}
 	clear(s.recordValues[:])
-	clear(s.headers)
+	clear(s.headerFields[:])
+}
+
+func (s *shredder) setHeader(h record.HeaderField) {
+	s.headerFields = [2]typed.Value{s.validText(h.Key), nullable(h.Value)}
+	s.header[0].Items = s.headerFields[:]
 }
 
 func (s *shredder) validText(text string) typed.Value {
@@ -186,9 +215,22 @@ func (s *shredder) addNulls(c *column, repetition, definition byte) {
 	}
 }
 
+func inRange(kind typed.Kind, n int64) bool {
+	switch kind {
+	case typed.Date:
+		return firstDay <= n && n <= lastDay
+	case typed.Timestamp, typed.TimestampTZ:
+		return firstMicros <= n && n <= lastMicros
+	}
+	return true
+}
+
 func (s *shredder) addPrimitive(b *bound, v *typed.Value, repetition byte) {
 	c := b.column
 	s.startCell(c.first)
+	if !inRange(c.Kind, v.Int) {
+		s.outOfRange = c
+	}
 	switch c.Kind {
 	case typed.Bool:
 		s.row = appendCell(s.row, repetition, c.definition, []byte{byte(v.Int)})

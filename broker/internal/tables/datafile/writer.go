@@ -14,7 +14,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -40,7 +39,7 @@ type Config struct {
 	Spec   iceberg.PartitionSpec
 	// MemoryBytes bounds all buffers together, and FileBytes is the size at which a file is closed. Zero means 64 MiB
 	// and 32 MiB. MemoryBytes is raised to about 5 MiB plus 23 KiB for each primitive column if it is less. A file
-	// stays below half of it.
+	// stays below half of it. A row that is larger than a row group comes on top, in several copies.
 	MemoryBytes, FileBytes int64
 }
 
@@ -61,7 +60,9 @@ type Writer struct {
 
 	uploaded []format.DataFile
 	rejected int64
-	err      error
+	// reason is the error of the last rejected row.
+	reason string
+	err    error
 }
 
 type partition struct {
@@ -129,13 +130,13 @@ func (w *Writer) Write(ctx context.Context, row Row) error {
 }
 
 func (w *Writer) write(ctx context.Context, row *Row) error {
-	fits := w.shredder.shred(row)
-	if !fits {
+	key, err := w.prepare(row)
+	if err != nil {
 		w.rejected++
-		row.Error = fmt.Sprintf("the record has more than %d values, including nulls", maxRowCells)
-		w.shredder.shred(row)
+		w.reason = err.Error()
+		row.Error = w.reason
+		key, err = w.prepare(row)
 	}
-	key, err := w.partitioner.keyOf(w.shredder)
 	if err != nil {
 		return err
 	}
@@ -162,8 +163,20 @@ func (w *Writer) write(ctx context.Context, row *Row) error {
 	return nil
 }
 
-// Rejected counts the rows that Write itself has made error rows, because they had more than 2,097,152 values.
+// prepare shreds a row, and returns the key of its partition.
+func (w *Writer) prepare(row *Row) ([]byte, error) {
+	if err := w.shredder.shred(row); err != nil {
+		return nil, err
+	}
+	return w.partitioner.keyOf(w.shredder)
+}
+
+// Rejected counts the rows that Write itself has made error rows. They had more than 2,097,152 values, a date or a
+// timestamp outside the years 1 to 9999, or a partition value that is too long or overflows.
 func (w *Writer) Rejected() int64 { return w.rejected }
+
+// LastRejection returns the error of the last row that Rejected has counted.
+func (w *Writer) LastRejection() string { return w.reason }
 
 // memory includes the reserve for the next row group or upload.
 func (w *Writer) memory() int64 {

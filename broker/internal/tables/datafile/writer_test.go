@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/apache/iceberg-go"
 	"github.com/parquet-go/parquet-go"
@@ -308,6 +309,58 @@ func TestTooManyValuesMakeAnErrorRow(t *testing.T) {
 	rec := row["flotilla"].(map[string]any)
 	if w.Rejected() != 1 || row["value"] != nil || rec["error"] == nil || !reflect.DeepEqual(rec["raw"], []byte("v")) {
 		t.Errorf("got %v", row)
+	}
+}
+
+func TestExtremeValuesMakeErrorRows(t *testing.T) {
+	first := time.Date(1, 1, 1, 0, 0, 0, 0, time.UTC).UnixMicro()
+	end := time.Date(10_000, 1, 1, 0, 0, 0, 0, time.UTC).UnixMicro()
+	integer := func(n int64) typed.Value { return typed.Value{Int: n} }
+	longest := strings.Repeat("x", columns.MaxPartitionValueBytes)
+	for _, c := range []struct {
+		transform string
+		kind      typed.Kind
+		good, bad typed.Value
+		reason    string
+	}{
+		{"hour", typed.TimestampTZ, integer(end - 1), integer(end), "years 1 to 9999"},
+		{"day", typed.Timestamp, integer(first), integer(first - 1), "years 1 to 9999"},
+		{"month", typed.Date, integer(end/microsPerDay - 1), integer(end / microsPerDay), "years 1 to 9999"},
+		{"year", typed.Date, integer(first / microsPerDay), integer(math.MinInt32), "years 1 to 9999"},
+		{"truncate[10]", typed.Int, integer(math.MinInt32 + 8), integer(math.MinInt32 + 7), "below the range"},
+		{"truncate[10]", typed.Long, integer(math.MaxInt64), integer(math.MinInt64), "below the range"},
+		{"identity", typed.String, text(longest), text(longest + "x"), "more than 1024 bytes"},
+	} {
+		files, s := newTestFiles(), evolve(t, columns.Base(), of(c.kind))
+		w, b := open(t, Config{Files: files, Schema: s, Spec: specOf(t, s, c.transform, "value")}, of(c.kind))
+		for _, v := range []typed.Value{c.bad, c.good} {
+			check(t, w.Write(t.Context(), Row{Record: &record.Record{Value: []byte("v")}, Binding: b, Value: v}))
+		}
+		written, err := w.Close(t.Context())
+		check(t, err)
+		if len(written) != 2 || w.Rejected() != 1 || !strings.Contains(w.LastRejection(), c.reason) {
+			t.Fatalf("%s: %d files, and %d rejections: %s", c.transform, len(written), w.Rejected(), w.LastRejection())
+		}
+		rows := files.rows(t, written)
+		rec := rows[0]["flotilla"].(map[string]any)
+		kept := rec["error"] == w.LastRejection() && reflect.DeepEqual(rec["raw"], []byte("v"))
+		if !kept || len(written[0].Partition) != 0 || rows[1]["value"] == nil {
+			t.Errorf("%s: got %v, the first in the partition %v", c.transform, rows, written[0].Partition)
+		}
+	}
+}
+
+func TestRecordTimestampInMicrosecondsIsNull(t *testing.T) {
+	files, s := newTestFiles(), columns.Base()
+	w, err := NewWriter(Config{Files: files, Schema: s, Spec: specOf(t, s, "hour", "flotilla", "timestamp")})
+	check(t, err)
+	for _, timestamp := range []int64{1.8e15, -1.8e15, math.MinInt64} {
+		check(t, w.Write(t.Context(), Row{Record: &record.Record{Timestamp: timestamp}}))
+	}
+	written, err := w.Close(t.Context())
+	check(t, err)
+	if len(written) != 1 || len(written[0].Partition) != 0 || w.Rejected() != 0 {
+		t.Errorf("got %+v, and %d rejections", written, w.Rejected())
 	}
 }
 

@@ -181,6 +181,19 @@ func TestPartitionValues(t *testing.T) {
 	check()
 }
 
+func TestNaNPartitionValues(t *testing.T) {
+	p, identity := iceberg.PrimitiveTypes, iceberg.IdentityTransform{}
+	tb := newTable(t, schemaOf(p.Float32, p.Float64), specOf(identity, identity))
+	f := tb.file(map[int][]byte{1000: serialize(math.Float32frombits(0x7fc00000)), 1001: serialize(math.NaN())})
+	tb.append(f)
+	tb.wantFiles(f)
+	for _, s := range tb.manifests()[0].Partitions() {
+		if s.ContainsNaN == nil || !*s.ContainsNaN || s.LowerBound != nil {
+			t.Errorf("the summary is %+v", s)
+		}
+	}
+}
+
 func TestTwoDecimalPartitionFieldsAreRefused(t *testing.T) {
 	decimal, identity := iceberg.DecimalTypeOf(9, 1), iceberg.IdentityTransform{}
 	tb := newTable(t, schemaOf(decimal, decimal), specOf(identity, identity))
