@@ -34,6 +34,7 @@ type cluster struct {
 	amqp, web   *procs.Balancer
 	registry    *procs.Balancer
 	kinesis     *procs.Balancer
+	iceberg     *procs.Balancer
 	openwire    *procs.Balancer
 	pulsar      *procs.Balancer
 	pulsarAdmin *procs.Balancer
@@ -63,7 +64,7 @@ func newCluster(binary string, limited bool, fail func(error)) (_ *cluster, err 
 	if c.objectDir, err = os.MkdirTemp("", "flotilla-soak-objects-"); err != nil {
 		return nil, err
 	}
-	if c.ports, err = ports.Reserve(13 * brokersMax); err != nil {
+	if c.ports, err = ports.Reserve(14 * brokersMax); err != nil {
 		return nil, err
 	}
 	sqs, pubsub := c.ports.Addrs[:brokersMax], c.ports.Addrs[brokersMax:2*brokersMax]
@@ -91,6 +92,11 @@ func newCluster(binary string, limited bool, fail func(error)) (_ *cluster, err 
 	if c.kinesis, err = procs.NewBalancer(kinesis); err != nil {
 		return nil, err
 	}
+	iceberg := c.ports.Addrs[13*brokersMax:]
+	c.iceberg, err = procs.NewBalancer(iceberg)
+	if err != nil {
+		return nil, err
+	}
 	stomp := c.ports.Addrs[7*brokersMax : 8*brokersMax]
 	if c.stomp, err = procs.NewBalancer(stomp); err != nil {
 		return nil, err
@@ -109,7 +115,8 @@ func newCluster(binary string, limited bool, fail func(error)) (_ *cluster, err 
 	}
 	c.addrs = map[string][]string{"sqs": sqs, "pubsub": pubsub, "amqp": amqp, "http": web, "registry": registry,
 		"mqtt": mqtt, "stomp": stomp, "openwire": openwire, "pulsar": pulsar, "pulsar-http": pulsarAdmin,
-		"kinesis": kinesis, "health": c.healthAddrs, "rabbitmq-http": c.ports.Addrs[12*brokersMax:]}
+		"kinesis": kinesis, "health": c.healthAddrs, "iceberg": iceberg,
+		"rabbitmq-http": c.ports.Addrs[12*brokersMax : 13*brokersMax]}
 	c.procs, err = procs.NewCluster(procs.Config{
 		Binary: binary, Brokers: brokersMax, Expect: replicas, Kafka: true, Metrics: limited,
 		Extra: []string{"--offsets-partitions=3", "--compare-every=10s", "--scrub-every=20s", "--preferred-after=5s",
@@ -149,7 +156,7 @@ func (c *cluster) close() (err error) {
 		err = errors.Join(err, c.procs.Close())
 	}
 	for _, b := range []*procs.Balancer{c.sqs, c.pubsub, c.amqp, c.web, c.registry, c.mqtt, c.stomp, c.openwire,
-		c.kinesis, c.pulsar, c.pulsarAdmin} {
+		c.kinesis, c.pulsar, c.pulsarAdmin, c.iceberg} {
 		if b != nil {
 			b.Close()
 		}

@@ -17,9 +17,10 @@ func init() { register("transactions", transactions) }
 const transfersTopic, transfersPartitions = "transfers", 2
 
 // transactions writes to two partitions in Kafka transactions and aborts every fourth. A read_committed consumer must
-// see each committed transaction whole and once, and nothing of the others.
+// see each committed transaction whole and once, and nothing of the others. The same holds for the topic's table.
 func transactions(ctx context.Context, w *workload) error {
-	if err := w.createTopic(ctx, transfersTopic, transfersPartitions, nil); err != nil {
+	settings := map[string]string{"iceberg.mode": "raw", "iceberg.commit.ms": "2000"}
+	if err := w.createTopic(ctx, transfersTopic, transfersPartitions, settings); err != nil {
 		return err
 	}
 	// franz-go takes its leader epoch from the last record that it returns. If it skipped a marker that a later leader
@@ -30,6 +31,7 @@ func transactions(ctx context.Context, w *workload) error {
 		return err
 	}
 	r, read, seen := w.recorded(), w.counter("read"), map[string]bool{}
+	r.followTable(transfersTopic, transfersPartitions)
 	w.send(retryPause, func(session int) error { return transactionalSession(ctx, r, session) })
 	w.loop(100*time.Millisecond, func(int) error {
 		start := r.rec.Now()

@@ -19,7 +19,7 @@ import (
 const replicas = 3
 
 var listeners = []string{"http", "sqs", "pubsub", "kinesis", "amqp", "rabbitmq-http", "stomp", "openwire", "mqtt",
-	"pulsar", "pulsar-http", "registry"}
+	"pulsar", "pulsar-http", "registry", "iceberg"}
 
 // site has what the clusters of one operation share: a certificate authority and an object store.
 type site struct {
@@ -58,7 +58,9 @@ func (s *site) start(program string, flags ...string) *cluster {
 		Binary: program, Brokers: replicas + 1, Expect: replicas, Kafka: true, Listeners: listeners,
 		Extra: append(flags, "--offsets-partitions=1", "--auto-create-topics=false", "--shutdown-timeout=1m",
 			"--object-store=file://"+s.objectDir),
-		Wrap: func(i int, argv []string) []string { return append(argv, "--tls-dir", s.brokerDirs[i]) },
+		Wrap: func(i int, argv []string) []string {
+			return append(withoutNewerFlags(argv), "--tls-dir", s.brokerDirs[i])
+		},
 	})
 	must(t, err)
 	c := &cluster{Cluster: brokers, site: s}

@@ -82,6 +82,16 @@ func upgrade(tr *trial) {
 	tr.verify(e)
 }
 
+// withoutNewerFlags removes the flags that a release at olderLevel lacks, if the command line runs that release.
+func withoutNewerFlags(argv []string) []string {
+	older, err := filepath.Abs(*olderBinary)
+	if *olderBinary == "" || err != nil || argv[0] != older {
+		return argv
+	}
+	at := slices.Index(argv, "--iceberg-addr")
+	return slices.Delete(argv, at, at+2)
+}
+
 func (c *cluster) awaitLevel(level feature.Level) {
 	c.await(func(ctx context.Context) error {
 		status, err := c.admin.Status(ctx)

@@ -23,6 +23,7 @@ var probes = []probe{
 	{"MQTT", mqttStates},
 	{"Pulsar", pulsarStates},
 	{"Schema registry", registryStates},
+	{"Iceberg", icebergStates},
 }
 
 // probe lists the kinds of durable state of a protocol. Each call of states returns new instances, which use the same

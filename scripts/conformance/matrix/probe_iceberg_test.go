@@ -1,0 +1,158 @@
+package matrix
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/proto/feature"
+	"github.com/flotilla-log/flotilla/scripts/internal/iceberg"
+	"github.com/flotilla-log/flotilla/scripts/measure"
+)
+
+const tableTopic = "iceberg-table"
+
+func icebergStates() []*state {
+	t := &icebergTable{}
+	return []*state{{name: "table in the built-in catalog (a restored or promoted cluster builds its own from the log)",
+		id: tableTopic, declare: t.declare, check: t.check}}
+}
+
+// icebergTable requires a table to take new records, and to have exactly those of the log. In an upgrade the topic
+// comes first, and gets its table once the feature level has risen.
+type icebergTable struct {
+	enabled      bool
+	acknowledged []string
+}
+
+// errHalted means that a table will take no further record by itself.
+var errHalted = errors.New("it needs an operator")
+
+// declare accepts a halted table, which an earlier topic may have left. The next check reports it.
+func (t *icebergTable) declare(s *session) error {
+	if _, err := createGRPCTopic(s, tableTopic, nil); err != nil {
+		return err
+	}
+	if err := t.check(s); !errors.Is(err, errHalted) {
+		return err
+	}
+	return nil
+}
+
+func (t *icebergTable) check(s *session) error {
+	c, err := s.grpc()
+	if err != nil {
+		return err
+	}
+	if err := t.enable(s, c); err != nil {
+		return err
+	}
+	last, err := t.send(s, c)
+	if err != nil || !t.enabled {
+		return err
+	}
+	records, err := t.readLog(s, c, last)
+	if err != nil {
+		return err
+	}
+	catalog := s.rest("iceberg", "/v1")
+	for {
+		err = compareTable(s, c, catalog, records)
+		if err == nil || errors.Is(err, errHalted) {
+			return err
+		}
+		if measure.Pause(s.ctx, retryPause) != nil {
+			return err
+		}
+	}
+}
+
+// enable does nothing while the feature level has no tables.
+func (t *icebergTable) enable(s *session, c *client.Client) error {
+	if t.enabled {
+		return nil
+	}
+	status, err := s.cluster.admin.Status(s.ctx)
+	if err != nil || status.FeatureLevel < int32(feature.Tables) {
+		return err
+	}
+	settings := map[string]string{"iceberg.mode": "raw", "iceberg.commit.ms": "500"}
+	_, err = c.Admin().AlterTopic(s.ctx, tableTopic, settings, nil)
+	t.enabled = err == nil
+	return err
+}
+
+// send writes a record to each partition, and returns them.
+func (t *icebergTable) send(s *session, c *client.Client) (records []*client.Record, _ error) {
+	partitions, err := c.Partitions(s.ctx, tableTopic)
+	if err != nil {
+		return nil, err
+	}
+	p, err := c.NewProducer(client.WithPartitioner(client.Manual()))
+	if err != nil {
+		return nil, err
+	}
+	s.onClose(func() error { return p.Close(s.ctx) })
+	for partition := range partitions {
+		value := unique()
+		r := &client.Record{Topic: tableTopic, Partition: partition, Value: []byte(value)}
+		if err := p.Produce(s.ctx, r); err != nil {
+			return nil, err
+		}
+		records, t.acknowledged = append(records, r), append(t.acknowledged, value)
+	}
+	return records, nil
+}
+
+// readLog reads each partition until it has found its last record.
+func (t *icebergTable) readLog(s *session, c *client.Client, last []*client.Record) (log []iceberg.Row, _ error) {
+	k, err := c.NewConsumer(client.WithReadCommitted())
+	if err != nil {
+		return nil, err
+	}
+	s.onClose(k.Close)
+	if err := k.AssignTopic(s.ctx, tableTopic, client.Earliest()); err != nil {
+		return nil, err
+	}
+	found := map[string]bool{}
+	for slices.ContainsFunc(last, func(r *client.Record) bool { return !found[string(r.Value)] }) {
+		records, err := k.Poll(s.ctx)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range records {
+			log = append(log, iceberg.Row{Partition: r.Partition, Offset: r.Offset, Value: string(r.Value)})
+			found[string(r.Value)] = true
+		}
+	}
+	for _, value := range t.acknowledged {
+		if !found[value] {
+			return nil, fmt.Errorf("the log lacks the acknowledged record %s", value)
+		}
+	}
+	return log, nil
+}
+
+func compareTable(s *session, c *client.Client, catalog restClient, records []iceberg.Row) error {
+	d, err := c.Admin().DescribeTable(s.ctx, tableTopic)
+	if err != nil {
+		return err
+	}
+	if d.State == "stopped" || d.State == "detached" {
+		return fmt.Errorf("the table is %s, so %w: %s", d.State, errHalted, d.Reason)
+	}
+	var loaded iceberg.Table
+	var rows []iceberg.Row
+	err = catalog.call(s.ctx, "GET /namespaces/"+d.Namespace+"/tables/"+d.Name, "", &loaded)
+	if err == nil {
+		rows, err = loaded.Rows()
+	}
+	if err == nil {
+		err = iceberg.Compare(rows, records)
+	}
+	if err != nil {
+		return fmt.Errorf("the table is %s (%q): %w", d.State, d.Reason, err)
+	}
+	return nil
+}
