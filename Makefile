@@ -263,7 +263,7 @@ conformance-registry: build ## Run Confluent's Python serializers and franz-go's
 	$(GO) -C scripts/conformance/registry test -count=1 -v . $(ARGS)
 
 ##@ Test with other systems
-.PHONY: test-examples test-console test-monitoring test-object-store test-mirror test-chart test-kubernetes
+.PHONY: test-examples test-console test-monitoring test-object-store test-mirror test-chart test-kubernetes tables
 
 test-examples: build ## Run the manual's examples with real clients (needs Linux, Python, Java, Maven, ip, curl, kcat, grpcurl and mosquitto-clients)
 	@test -x bin/examples-python/bin/python || python3 -m venv bin/examples-python
@@ -286,6 +286,11 @@ test-object-store: build ## Test against SeaweedFS, MinIO and emulators of Azure
 		FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 20m ./broker/internal/storage/objectstore/... && \
 		FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) -C scripts/conformance/kafka test -count=1 -v -run '^TestTieredReplay$$' .
 
+tables: build ## Compare Iceberg tables with their topics in PyIceberg and DuckDB, under kills and lost commits (installs what is missing)
+	@$(GO) build -o bin/tables ./scripts/verify/tables
+	@python=$$(./scripts/verify/tables/python) && weed=$$(./scripts/verify/seaweedfs) && \
+		./bin/tables -flotilla bin/flotilla -python "$$python" -weed "$$weed" $(ARGS)
+
 MIRROR_JARS = $${CONFORMANCE_CACHE:-$${XDG_CACHE_HOME:-$$HOME/.cache}/flotilla/conformance}
 MIRROR_TEST = $(GO) test -count=1 ./scripts/verify/mirroring -flotilla "$(CURDIR)/bin/flotilla" -jars "$(MIRROR_JARS)"
 
@@ -303,7 +308,7 @@ test-kubernetes: build ## Test the Helm chart under load in a private Kubernetes
 	./scripts/verify/kubernetes/isolate bin/kubernetes bin/kubernetes/kubernetes $(ARGS)
 
 ##@ Measure
-.PHONY: bench bench-console bench-counts bench-declare bench-peers bench-queues bench-tiering bench-mirror memory recovery schedule scale scale-calibrate pgo
+.PHONY: bench bench-console bench-counts bench-declare bench-peers bench-queues bench-tables bench-tiering bench-mirror memory recovery schedule scale scale-calibrate pgo
 
 bench: build ## Benchmark three brokers and write CPU profiles to bin/profiles
 	@$(GO) build -o bin/bench ./scripts/bench/local
@@ -328,6 +333,10 @@ bench-peers: build ## Benchmark against NATS JetStream and Apache Kafka; ARGS=-q
 bench-queues: build ## Benchmark queues against RabbitMQ (Debian: apt install rabbitmq-server) and JetStream; ARGS=-quick for a short run
 	cd scripts/bench/peers && $(GO) build -o ../../../bin/nats-server github.com/nats-io/nats-server/v2 && $(GO) build -o ../../../bin/benchpeers .
 	@./bin/benchpeers -queues -flotilla bin/flotilla -nats bin/nats-server $(ARGS)
+
+bench-tables: build ## Measure the conversion to Iceberg tables, its memory, and its effect on produce latency; ARGS=-h for more
+	@$(GO) build -o bin/benchtables ./scripts/bench/tables
+	@./bin/benchtables -flotilla bin/flotilla $(ARGS)
 
 bench-tiering: build ## Benchmark tiered storage and backups on SeaweedFS; ARGS='-mib 512 -rounds 3'
 	@$(GO) build -o bin/benchtiering ./scripts/bench/tiering

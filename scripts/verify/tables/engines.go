@@ -1,0 +1,68 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	_ "embed"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/client"
+)
+
+//go:embed engines.py
+var enginesProgram string
+
+// check has both engines compare the table with rows.
+func (t *trial) check(ctx context.Context, rows []row) error {
+	data, err := json.Marshal(rows)
+	if err != nil {
+		return err
+	}
+	file := filepath.Join(t.dir, "expected.json")
+	if err := os.WriteFile(file, data, 0o600); err != nil {
+		return err
+	}
+	return t.runEngines(ctx, "check", "--expected", file)
+}
+
+// startRewrite has PyIceberg replace all files and snapshots while production continues. The brokers' commits wait in
+// the proxy meanwhile, and so reach a table that has changed under them.
+func (t *trial) startRewrite(ctx context.Context) error {
+	err := t.awaitTable(ctx, func(table client.Table) bool { return table.Rows >= int64(t.committed) })
+	if err != nil {
+		return err
+	}
+	t.lake.proxy.turn.Lock()
+	t.rewriting.Go(func() error {
+		defer t.lake.proxy.turn.Unlock()
+		return t.runEngines(ctx, "rewrite")
+	})
+	return nil
+}
+
+func (t *trial) awaitRewrite() error { return t.rewriting.Wait() }
+
+// runEngines runs engines.py. Its environment has none of the user's credentials, proxies or configuration files.
+func (t *trial) runEngines(ctx context.Context, action string, args ...string) error {
+	env := []string{"HOME=" + t.dir, "PATH=" + os.Getenv("PATH"), "AWS_EC2_METADATA_DISABLED=true", "AWS_REGION=" + region}
+	if t.lake == nil {
+		args = append(args, "--catalog", "http://"+t.cluster.ListenerAddrs("iceberg")[0])
+	} else {
+		args = append(args, "--catalog", t.lake.catalog.String(), "--store", t.lake.store.Endpoint)
+		env = append(env, "AWS_ACCESS_KEY_ID="+t.lake.keys.AccessKeyID, "AWS_SECRET_ACCESS_KEY="+t.lake.keys.SecretAccessKey)
+	}
+	cmd := exec.CommandContext(ctx, t.python, append([]string{"-I", "-", action}, args...)...)
+	var complaints bytes.Buffer
+	cmd.Env, cmd.Stdin, cmd.Stderr = env, strings.NewReader(enginesProgram), &complaints
+	said, err := cmd.Output()
+	if err != nil {
+		return fmt.Errorf("engines.py %s: %w\n%s", action, err, bytes.TrimSpace(complaints.Bytes()))
+	}
+	t.tell("%s", bytes.TrimSpace(said))
+	return nil
+}

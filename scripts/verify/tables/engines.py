@@ -1,0 +1,147 @@
+"""Reads a table through its REST catalog with PyIceberg and DuckDB, or rewrites it with PyIceberg."""
+
+import argparse
+import base64
+import json
+import os
+import sys
+from datetime import datetime, timezone
+
+import duckdb
+from duckdb_extensions import import_extension
+from pyiceberg.catalog.rest import RestCatalog
+
+NAMESPACE, TABLE = "flotilla", "flights"
+SINCE = "2001-03-10T00:00:00"
+
+# Each query has a filter for PyIceberg, the same in SQL, and the same for an expected row. Wrong bounds of a column or
+# wrong partition values would make an engine skip files that it needs.
+EVERYTHING = ("true", "true", lambda row: True)
+RECENT = (
+    f"flotilla.timestamp >= '{SINCE}+00:00'",
+    f"flotilla.timestamp >= TIMESTAMPTZ '{SINCE}+00:00'",
+    lambda row: row["flotilla"]["timestamp"] >= SINCE,
+)
+DEPARTED = (
+    f"departure >= '{SINCE}+00:00'",
+    f"departure >= TIMESTAMPTZ '{SINCE}+00:00'",
+    lambda row: row.get("departure", "") >= SINCE,
+)
+LATE = (
+    "delay >= 120 AND origin >= 'ORD'",
+    "delay >= 120 AND origin >= 'ORD'",
+    lambda row: row.get("delay", 0) >= 120 and row["origin"] >= "ORD",
+)
+
+
+def open_pyiceberg(args):
+    properties = {"uri": args.catalog}
+    if args.store:
+        properties |= {
+            "s3.endpoint": args.store,
+            "s3.region": os.environ["AWS_REGION"],
+            "s3.access-key-id": os.environ["AWS_ACCESS_KEY_ID"],
+            "s3.secret-access-key": os.environ["AWS_SECRET_ACCESS_KEY"],
+        }
+    return RestCatalog("lake", **properties).load_table((NAMESPACE, TABLE))
+
+
+def open_duckdb(args):
+    db = duckdb.connect(config={"autoinstall_known_extensions": False, "autoload_known_extensions": False})
+    for name in ("avro", "httpfs", "iceberg"):
+        import_extension(name, con=db)
+        db.execute(f"LOAD {name}")
+    db.execute("SET TimeZone = 'UTC'")
+    if args.store:
+        db.execute(
+            f"""CREATE SECRET (TYPE s3, ENDPOINT '{args.store.removeprefix("http://")}', USE_SSL false,
+            URL_STYLE 'path', REGION '{os.environ["AWS_REGION"]}', KEY_ID '{os.environ["AWS_ACCESS_KEY_ID"]}',
+            SECRET '{os.environ["AWS_SECRET_ACCESS_KEY"]}')"""
+        )
+    db.execute(
+        f"""ATTACH 'warehouse' AS lake (TYPE iceberg, ENDPOINT '{args.catalog}', AUTHORIZATION_TYPE 'none',
+        ACCESS_DELEGATION_MODE 'none')"""
+    )
+    return db
+
+
+def plain(value):
+    """Returns a value as Go writes it in JSON, and without the fields that are null."""
+    if isinstance(value, dict):
+        return {name: plain(field) for name, field in value.items() if field is not None}
+    if isinstance(value, list):
+        return [plain(element) for element in value]
+    if isinstance(value, bytes):
+        return base64.b64encode(value).decode()
+    if isinstance(value, datetime):
+        return value.astimezone(timezone.utc).isoformat().replace("+00:00", "Z")
+    return value
+
+
+def position(row):
+    return row["flotilla"]["partition"], row["flotilla"]["offset"]
+
+
+def compare(what, result, want):
+    got = sorted(map(plain, result.to_pylist()), key=position)
+    for row in got:
+        if row["flotilla"].get("error"):
+            row["flotilla"]["error"] = True  # its text is the broker's choice
+    if not want:
+        sys.exit(f"{what}: no record matches, so the query proves nothing")
+    if got != want:
+        row, record = next(pair for pair in zip(got + [None], want + [None]) if pair[0] != pair[1])
+        sys.exit(
+            f"{what}: {len(got)} rows for {len(want)} records. The first difference is:\n"
+            f"  row:    {json.dumps(row, sort_keys=True)}\n  record: {json.dumps(record, sort_keys=True)}"
+        )
+
+
+def check(args):
+    with open(args.expected, encoding="utf-8") as file:
+        records = sorted(plain(json.load(file)), key=position)
+    table, db = open_pyiceberg(args), open_duckdb(args)
+    for expression, sql, matches in (EVERYTHING, RECENT, DEPARTED, LATE):
+        want = list(filter(matches, records))
+        compare(f"PyIceberg, where {expression}", table.scan(expression).to_arrow(), want)
+        query = f"SELECT * FROM lake.{NAMESPACE}.{TABLE} WHERE {sql}"
+        compare(f"DuckDB, where {sql}", db.execute(query).to_arrow_table(), want)
+    # The files that PyIceberg writes have no bounds for nested columns.
+    pruning = (DEPARTED if table.spec().is_unpartitioned() else RECENT)[0]
+    files, needed = len(data_files(table)), len(data_files(table, pruning))
+    if needed >= files:
+        sys.exit(f"the filter {pruning} prunes none of the {files} files")
+    print(f"PyIceberg and DuckDB return all {len(records)} rows. A filter needs {needed} of {files} files.")
+
+
+def data_files(table, expression="true"):
+    return {task.file.file_path for task in table.scan(expression).plan_files()}
+
+
+def rewrite(args):
+    table = open_pyiceberg(args)
+    before, rows = data_files(table), table.scan().to_arrow()
+    table.overwrite(rows)
+    old = [snapshot.snapshot_id for snapshot in table.snapshots() if snapshot != table.current_snapshot()]
+    table.maintenance.expire_snapshots().by_ids(old).commit()
+    table.refresh()
+    after = data_files(table)
+    if not before or before & after or len(table.snapshots()) != 1:
+        sys.exit(f"{len(before & after)} of {len(before)} files and {len(table.snapshots())} snapshots remain")
+    print(f"PyIceberg has rewritten {len(rows)} rows from {len(before)} files into {len(after)},", end=" ")
+    print(f"and has expired {len(old)} snapshots.")
+
+
+def main():
+    actions = {"check": check, "rewrite": rewrite}
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("action", choices=actions)
+    parser.add_argument("--catalog", required=True, help="the URL of the REST catalog")
+    parser.add_argument("--store", help="the URL of the S3 server; empty: the files are in a directory")
+    parser.add_argument("--expected", help="a JSON file with the rows that check expects")
+    args = parser.parse_args()
+    actions[args.action](args)
+
+
+if __name__ == "__main__":
+    main()
