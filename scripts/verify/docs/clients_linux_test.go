@@ -23,6 +23,12 @@ flotilla dev > ready 2> dev.log &
 until grep -q '^ready' ready; do kill -0 $!; sleep 0.1; done
 `
 
+// duckDBPrelude installs DuckDB's extensions from their Python packages, because an example cannot download them.
+const duckDBPrelude = `python3 -c '
+from duckdb_extensions import import_extension
+for name in ("avro", "httpfs", "iceberg"): import_extension(name)'
+`
+
 // interpreters has the command that runs a block of each language. Shell blocks of one page share their variables.
 var interpreters = map[string]string{"sh": "source", "python": "python3", "java": "java"}
 
@@ -50,6 +56,9 @@ func checkClientExamples(t *testing.T, blocks []block) {
 	t.Helper()
 	dir := t.TempDir()
 	script := clientsPrelude
+	if slices.ContainsFunc(blocks, func(b block) bool { return b.needsClients && strings.Contains(b.code, "duckdb") }) {
+		script += duckDBPrelude
+	}
 	for _, b := range blocks {
 		if !b.needsClients {
 			continue
