@@ -282,6 +282,9 @@ func (m *matcher) matchPrimitive(column iceberg.Type, t *typed.Type, path []stri
 }
 
 func icebergType(t *typed.Type) (iceberg.Type, bool) {
+	if t.Kind == typed.Time { // Spark cannot open a table that has a column of the type time.
+		return iceberg.PrimitiveTypes.Int64, true
+	}
 	if t.Kind != typed.Decimal {
 		primitive, ok := primitives[t.Kind]
 		return primitive, ok
@@ -310,6 +313,8 @@ func widens(from, to *typed.Type) bool {
 func Holds(column, t *typed.Type) bool {
 	switch {
 	case t.Kind == typed.Int && column.Kind == typed.Double, t.Kind == typed.String && column.Kind == typed.Binary:
+		return true
+	case t.Kind == typed.Time && column.Kind == typed.Long:
 		return true
 	case t.Kind == column.Kind && t.Kind != typed.Decimal:
 		return true

@@ -121,7 +121,7 @@ func (c *call) write(ctx context.Context, p *cursor, row datafile.Row, id Record
 		return err
 	}
 	if c.writer.Rejected() > rejected {
-		row.Error = "the record has too many values for one row"
+		row.Error = c.writer.LastRejection()
 	}
 	p.last = id
 	p.To = Position{Next: id.Offset + 1, Last: &p.last}
