@@ -17,7 +17,7 @@ SCENARIO  ?= all
 TIME      ?= 20s
 # How long soak runs operator steps and kills.
 SOAK_TIME ?= 20m
-# How long fuzz-kafka attacks.
+# How long fuzz-kafka runs.
 FUZZ_TIME ?= 10m
 # Which targets fuzz runs, and how long it runs each.
 FUZZ      ?= .
@@ -43,7 +43,7 @@ export CGO_ENABLED := 0
 
 help: ## Show this list
 	@awk 'BEGIN {FS = ":.*## "} /^##@ / {printf "\n%s\n", substr($$0, 5)} \
-		/^[a-z-]+:.*## / {printf "  make %-21s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+		/^[a-z-]+:.*## / {printf "  make %-22s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 check-go:
 	@GO='$(GO)' ./scripts/verify/check-go
