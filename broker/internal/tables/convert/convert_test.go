@@ -302,6 +302,10 @@ func TestPositionsAreComparedWithTheLog(t *testing.T) {
 			recovered(log)
 			trim(log)
 		}, "recovery of the log", "recovery of the log"},
+		"compaction before a recovery that has lost only markers": {4, -1, func(log *converttest.Log) {
+			compact(log)
+			recovered(log)
+		}, "", ""},
 		"retention before records in the place of aborted ones": {4, -1, func(log *converttest.Log) {
 			grow(log)
 			log.Trim(4)

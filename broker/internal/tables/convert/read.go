@@ -19,12 +19,6 @@ type batch struct {
 	visible bool
 }
 
-// jumpMin is the least span of an empty batch that counts as part of a recovery's gap. Lost offsets lie in batches of
-// 2^31-1 offsets. Compaction would have to remove a billion consecutive records of one epoch to leave such a batch.
-const jumpMin = 1 << 30
-
-func (b *batch) isJump() bool { return b.header.Count == 0 && b.next-b.first >= jumpMin }
-
 // walk calls fn for each record. It checks the CRC first, so that corruption never becomes a row that looks valid.
 func (b *batch) walk(limit int, fn func(*record.Record) error) error {
 	if !record.Intact(b.data) {

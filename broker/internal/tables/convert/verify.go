@@ -125,12 +125,53 @@ func (v *verifier) scan(ctx context.Context, from record.Offset) (record.Offset,
 			v.aborting[t.ProducerID] = t.FirstOffset
 		}
 	}
-	for i := 0; i < len(k.batches) && k.batches[i].first < next; i++ {
-		if err := v.checkBatch(&k.batches[i]); err != nil {
+	// A read leaves most empty batches out, so a recovery's gap shows only as the distance between other batches.
+	end := from
+	for i := range k.batches {
+		b := &k.batches[i]
+		if b.visible || b.header.Count > 0 {
+			if err := v.checkEmpty(end, b.first); err != nil {
+				return from, err
+			}
+			end = b.next
+		}
+		if b.first >= next {
+			continue
+		}
+		if err := v.checkBatch(b); err != nil {
 			return from, err
 		}
 	}
+	if err := v.checkEmpty(end, k.Next); err != nil {
+		return from, err
+	}
 	return k.Next, v.worker.Pace(ctx)
+}
+
+// gapMin is the least number of consecutive offsets without a record that counts as a recovery's gap. Compaction would
+// have to remove a billion consecutive records to leave as many.
+const gapMin = 1 << 30
+
+// checkEmpty checks offsets at which the log has no record.
+func (v *verifier) checkEmpty(from, to record.Offset) error {
+	next := v.cursor.To.Next
+	if to-from < gapMin || from > next {
+		return nil
+	}
+	// Compaction may have emptied the offsets before the gap. Their distance to its end is small, but not 0. A large
+	// distance means that the read has ended inside the gap.
+	lost := func(offset record.Offset) bool {
+		distance := record.Distance(offset, to)
+		return distance == 0 || distance >= gapMin
+	}
+	switch {
+	case from <= max(v.last.Offset, v.start) && lost(v.last.Offset):
+		return mismatchf("the table has the record at offset %d, which a recovery of the log has lost", v.last.Offset)
+	case from < next && to > next && len(v.aborting) > 0 && lost(next-1):
+		return mismatchf("the table may have rows of the transaction at offset %d, whose end a recovery has lost",
+			slices.Min(slices.Collect(maps.Values(v.aborting))))
+	}
+	return nil
 }
 
 func (v *verifier) checkBatch(b *batch) error {
@@ -138,11 +179,6 @@ func (v *verifier) checkBatch(b *batch) error {
 	switch {
 	case b.visible:
 		return v.checkRecords(b, coversLast)
-	case b.isJump() && coversLast:
-		return mismatchf("the table has the record at offset %d, which a recovery of the log has lost", v.last.Offset)
-	case b.isJump() && b.next > v.cursor.To.Next && len(v.aborting) > 0:
-		return mismatchf("the table may have rows of the transaction at offset %d, whose end a recovery has lost",
-			slices.Min(slices.Collect(maps.Values(v.aborting))))
 	case coversLast && b.header.Count > 0:
 		return mismatchf("the table has a row for offset %d, where the log has an aborted record or a marker",
 			v.last.Offset)

@@ -193,10 +193,25 @@ func (l *Log) Read(_ context.Context, from record.Offset, maxBytes int) (record.
 		return read, errors.New("the offset is out of range")
 	}
 	stable := l.bounds().Stable
+	var empty []byte // As in a real log, an empty batch is returned only if no other follows it.
 	for _, b := range l.batches {
-		if b.next > from && !read.Add(b.data, b.next, stable, maxBytes) {
+		if b.next <= from || b.next > stable {
+			continue
+		}
+		if h, err := record.ParseHeader(b.data); err == nil && h.Count == 0 {
+			empty, read.Next = b.data, b.next
+			continue
+		}
+		more := read.Add(b.data, b.next, stable, maxBytes)
+		if read.Next == b.next {
+			empty = nil
+		}
+		if !more {
 			break
 		}
+	}
+	if empty != nil {
+		read.Batches = append(read.Batches, empty)
 	}
 	for _, t := range l.aborted {
 		if t.FirstOffset < read.Next && t.marker >= from {
