@@ -72,8 +72,14 @@ func TestEachFormatOfSchemas(t *testing.T) {
 				{Key: pubsubschema.NameHeader, Value: []byte("projects/p/schemas/of-pubsub")},
 				{Key: pubsubschema.EncodingHeader, Value: []byte(pubsubschema.Binary)},
 				{Key: pubsubschema.RevisionHeader, Value: []byte(pubsubschema.RevisionID(1))}}},
+	)
+	// The writer header must name the producer and the sequence of its batch, which are -1 without idempotence.
+	writer := pulsar.Writer(-1, -1)
+	s.must(s.producer(client.WithIdempotence(false)).Produce(t.Context(),
 		&client.Record{Topic: "t", Value: s.meaning(avroLong(5)+avroString("pulsar"), "id=5 name=pulsar"),
-			Headers: []client.Header{{Key: pulsar.HeaderPrefix + "schema", Value: make([]byte, 8)}}},
+			Headers: []client.Header{{Key: pulsar.HeaderPrefix + "schema", Value: make([]byte, 8)},
+				{Key: writer.Key, Value: writer.Value}}}))
+	s.send(
 		&client.Record{Topic: "t", Value: s.undecodable(json + `{"id":"text"}`)},
 		&client.Record{Topic: "t", Value: s.undecodable(string(schemaid.Append(nil, schemaid.ID{Number: 9999}, nil)))},
 	)
