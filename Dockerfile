@@ -25,7 +25,7 @@ USER 65532:65532
 ENV FLOTILLA_BROKER_DATA_DIR=/var/lib/flotilla
 VOLUME ["/var/lib/flotilla"]
 # A broker's default ports (gRPC, replication, gossip, Kafka), then those that clients of the development cluster need.
-EXPOSE 7070 7071 7072 7072/udp 9092 7073 7074 7075 7076 7080 7083 7090 7093 7100 7101 7102 7103 7104 7105 7106 7107 7108 7109 7128 7148
+EXPOSE 7070 7071 7072 7072/udp 9092 7073 7074 7075 7076 7080 7083 7090 7093 7100 7101 7102 7103 7104 7105 7106 7107 7108 7109 7110 7128 7148
 # A broker gets ten seconds to hand its leaderships over before Docker kills it; 20 s is the program's own bound.
 STOPSIGNAL SIGTERM
 # A broker that still waits for the others is starting, and not unhealthy, however long that takes.
