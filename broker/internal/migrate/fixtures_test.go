@@ -107,6 +107,7 @@ var kinds = []kind{
 	{"accounts", feature.HostPermissions, writeAccounts, checkAccounts},
 	{"host-parameters", feature.HostParameters, writeHostParameters, checkHostParameters},
 	{"secrets", feature.Secrets, writeSecrets, checkSecrets},
+	{"table", feature.Tables, writeTables, checkTables},
 	{"backup", feature.Backup, writeBackup, checkBackup}, // last, so that it holds all other kinds
 }
 
