@@ -50,7 +50,7 @@ func lockDataDir(fsys vfs.FS, dir string) (io.Closer, error) {
 	_ = fsys.SyncDir(filepath.Dir(filepath.Clean(dir))) // its name may be new; a broker need not have access there
 	l, err := fsys.Lock(filepath.Join(dir, lockFile))
 	if errors.Is(err, vfs.ErrLocked) {
-		return nil, fmt.Errorf("%w: another process runs on %s; stop it or choose another --data-dir", ErrDataDirInUse, dir)
+		return nil, fmt.Errorf("%w: another process runs on %s; stop it or choose another directory", ErrDataDirInUse, dir)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("locking the data directory: %w", err)

@@ -96,7 +96,9 @@ func checkTables(s *session, name string) {
 
 func (s *session) checkDetachedTable(topic, figures string, restored bool) {
 	t := try(s.admin.DescribeTable(s.ctx, topic)).must(s)
-	equal(s, "state of "+topic, t.State+": "+t.Reason, "detached: its topic was deleted")
+	reason, _, foreign := strings.Cut(t.Reason, ", and the table at "+t.Location+"/metadata/")
+	equal(s, "state of "+topic, t.State+": "+reason, "detached: its topic was deleted")
+	equal(s, "the reason names the other cluster's metadata file", foreign, restored)
 	equal(s, "figures of "+topic, figuresOf(t), figures)
 	equal(s, "the catalog has "+topic, t.Exists, !restored)
 	ok(s, s.admin.DropTable(s.ctx, topic, true))

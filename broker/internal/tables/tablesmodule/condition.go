@@ -57,10 +57,15 @@ func (v *view) isSettled() bool {
 }
 
 func (v *view) reasonDetached() string {
+	reason := "its topic has iceberg.mode=off"
 	if !v.isOfTopic() {
-		return "its topic was deleted"
+		reason = "its topic was deleted"
 	}
-	return "its topic has iceberg.mode=off"
+	if v.table != nil && v.table.Pointer != "" && v.isRestored() {
+		reason += fmt.Sprintf(", and the table at %s belongs to another cluster, so this one's catalog does not serve it",
+			v.table.Pointer)
+	}
+	return reason
 }
 
 // condition returns the state that clients see.

@@ -41,7 +41,7 @@ func (v *view) settle(wholeLog func(*metadata.Topic) (bool, error)) error {
 	case !v.table.Exists() && (v.isRestored() || v.table.External != v.external):
 		v.beginAgain(v.table.Replaces)
 	case v.isRestored() && v.isOfTopic() && !v.table.External && !v.external:
-		v.beginAgain(v.table.Location)
+		v.beginAgain(v.table.Pointer)
 	case !v.table.Exists() && v.isRenamed():
 		v.rename()
 	}
@@ -166,7 +166,7 @@ func (v *view) reasonRestored() string {
 }
 
 func (v *view) reasonIncomplete() string {
-	return fmt.Sprintf("the table at %s belongs to another cluster, and a new one would lack the records that "+
+	return fmt.Sprintf("the table at %s belongs to another cluster, and a new one could lack records that "+
 		"retention or compaction has removed from the log: copy the old rows if you need them, and begin a new table "+
 		"with %s", v.table.Replaces, v.command("drop"))
 }

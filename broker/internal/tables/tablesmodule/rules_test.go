@@ -298,6 +298,9 @@ func TestPublish(t *testing.T) {
 	})
 	w.commit(11, 20)
 	w.expect(tables.Paused)
+	if warning := w.view().warning(); !strings.Contains(warning, "is paused") {
+		t.Fatalf("the warning is %q", warning)
+	}
 	w.publish(commit.Progress{TableUUID: "uuid", Next: []record.Offset{99, 99}, Stopped: "foreign"}, false)
 	w.commit(12, 20)
 	w.expect(tables.Stopped, "foreign")
@@ -313,13 +316,14 @@ func TestRestoredBuiltinTable(t *testing.T) {
 		w.settle()
 		w.commit(10)
 		w.trimmed = trimmed
+		metadataFile := w.table().Pointer
 		w.becomeCluster("b")
 		if v := w.view(); v.isLoadable() || v.ownRemoval() != nil || v.checkWritable() == nil {
 			t.Fatal("the restored cluster uses the original's table")
 		}
 		w.settle()
 		if trimmed {
-			w.expect(tables.Stopped, "s3://bucket/a/tables/_/uuid", "flotilla table drop")
+			w.expect(tables.Stopped, "s3://bucket/a/tables/_/uuid", metadataFile, "flotilla table drop")
 			w.expectNoResume()
 			w.drop()
 		}

@@ -57,6 +57,9 @@ func (v *view) warning() string {
 	switch {
 	case condition == tables.Stopped:
 		return fmt.Sprintf("the Iceberg table of topic %q is stopped: %s", v.name, reason)
+	case condition == tables.Paused:
+		return fmt.Sprintf("the Iceberg table of topic %q is paused, and retention and compaction wait for it: "+
+			"continue with %s", v.name, v.command("resume"))
 	case reason == reasonNoStore:
 		return fmt.Sprintf("the Iceberg table of topic %q is waiting: %s", v.name, reason)
 	case condition == tables.Retrying && v.nowMs-v.table.ProblemSinceMs > retryingWarnAfter.Milliseconds():

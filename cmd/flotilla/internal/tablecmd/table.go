@@ -23,7 +23,7 @@ func TableCommand(a *cli.App) *cobra.Command {
   latest  plain JSON, with columns from the subject's latest schema
 
 A table has the name of its topic, and stays when the topic is deleted or has iceberg.mode=off. It is
-also a reader of the topic, so 'flotilla topic pause-reader TOPIC TOPIC' pauses it.`,
+also a reader of the topic: 'flotilla topic pause-reader TOPIC TOPIC --kind iceberg-table' pauses it.`,
 		Example: `  flotilla topic alter orders --set iceberg.mode=schema
   flotilla table list
   flotilla table describe orders`,

@@ -106,7 +106,7 @@ func writeTable(w io.Writer, t client.Table) {
 }
 
 func writeDropped(w io.Writer, d droppedJSON) {
-	files := "its files will be deleted"
+	files := "the files that this cluster has written will be deleted"
 	if d.KeepFiles {
 		files = "its files stay"
 	}
