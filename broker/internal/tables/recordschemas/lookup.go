@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/pulsar/stored"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas/payloads"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
@@ -96,21 +95,23 @@ func (r *Resolver) load(ctx context.Context, of ref) (*loaded, error) {
 func (r *Resolver) fetch(ctx context.Context, of ref) (*loaded, error) {
 	s := &loaded{ref: of}
 	req := schemas.IDRequest{ID: of.id.Number, GUID: schemas.GUID(of.id.GUID), Scope: r.ownSubject}
+	var version schemas.Version
 	if of.subject != "" {
 		v, err := r.cfg.Registry.GetSchemaVersion(ctx,
 			schemas.VersionRequest{Subject: of.subject, Version: of.version, Deleted: true})
 		if err != nil {
 			return nil, err
 		}
-		req, s.pulsarType = schemas.IDRequest{ID: v.ID, Subject: of.subject}, v.Properties[stored.TypeProperty]
+		req, version = schemas.IDRequest{ID: v.ID, Subject: of.subject}, v
 	}
 	parsed, err := payloads.Load(ctx, r.cfg.Registry, req)
 	if errors.Is(err, schema.ErrInvalid) {
 		s.unusable = undecodable{fmt.Errorf("%s: %w", of, err)}
-		return s, nil
+	} else if err != nil {
+		return nil, err
 	}
-	s.parsed = parsed
-	return s, err
+	s.parsed, s.pulsar = parsed, newPulsarVersion(&version, parsed)
+	return s, nil
 }
 
 // keep makes room by dropping schemas at random.
@@ -126,11 +127,14 @@ func (r *Resolver) keep(s *loaded) {
 	r.loaded[s.ref] = s
 }
 
-func (s *loaded) bytes() int {
-	if s.parsed == nil {
-		return 0
+func (s *loaded) bytes() (n int) {
+	if s.parsed != nil {
+		n += s.parsed.MemoryBytes()
 	}
-	return s.parsed.MemoryBytes()
+	if s.pulsar != nil {
+		n += s.pulsar.bytes
+	}
+	return n
 }
 
 func (r *Resolver) listExisting(ctx context.Context) error {

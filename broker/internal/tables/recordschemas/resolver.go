@@ -1,7 +1,11 @@
 // Package recordschemas finds the schemas of a topic's records in the registry of its tenant.
 //
-//	resolver.go  how a record names its schema
-//	lookup.go    the questions to the registry, and for how long their answers hold
+//	resolver.go    how a record names its schema
+//	lookup.go      the questions to the registry, and for how long their answers hold
+//	pulsar.go      the schemas of Pulsar's producers
+//	primitives.go  Pulsar's primitive types
+//	keyvalue.go    Pulsar's type KEY_VALUE
+//	javajson.go    the bytes in the JSON of Pulsar's Java client
 package recordschemas
 
 import (
@@ -11,11 +15,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/stored"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas/payloads"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/convert"
@@ -60,6 +64,8 @@ type Resolver struct {
 	loaded      map[ref]*loaded
 	loadedBytes int
 	current     current
+	// metadata is the buffer of checkUnpacked.
+	metadata wire.Metadata
 }
 
 // New returns a Resolver that has asked nothing yet.
@@ -79,6 +85,9 @@ func (r *Resolver) Decoder(ctx context.Context, batch *record.Header, rec *recor
 	if reads := r.cfg.Reads(); reads != r.current.reads {
 		r.current = current{reads: reads}
 	}
+	if err := r.checkUnpacked(batch, rec); err != nil {
+		return nil, nil, err
+	}
 	if r.cfg.Mode == settings.Latest {
 		d, err := r.latest(ctx)
 		return d, rec.Value, err
@@ -92,7 +101,7 @@ func (r *Resolver) Decoder(ctx context.Context, batch *record.Header, rec *recor
 		return d, rec.Value, err
 	}
 	if version, ok := stored.SubjectVersion(rec); ok && r.isPulsars(batch, rec) {
-		d, err := r.pulsar(ctx, version)
+		d, err := r.pulsar(ctx, version, rec.Key)
 		return d, rec.Value, err
 	}
 	idHeader := header(schemaid.ValueHeader)
@@ -119,6 +128,9 @@ func (r *Resolver) isPulsars(batch *record.Header, rec *record.Record) bool {
 // byID serves the records of Confluent's serializers.
 func (r *Resolver) byID(ctx context.Context, value, header []byte) (typed.Decoder, []byte, error) {
 	frame, err := schemaid.Parse(value, header)
+	if err != nil && header == nil {
+		err = fmt.Errorf("the record names no schema: %w", err)
+	}
 	if err != nil {
 		return nil, nil, undecodable{err}
 	}
@@ -174,37 +186,6 @@ func (r *Resolver) byTopicSchema(ctx context.Context, value []byte) (typed.Decod
 
 var errNoRevision = errors.New("it has no revision that the topic accepts")
 
-// pulsar serves a message of a Pulsar producer with a schema. The types JSON and PROTOBUF have Avro definitions too.
-func (r *Resolver) pulsar(ctx context.Context, version int32) (typed.Decoder, error) {
-	s, err := r.load(ctx, ref{subject: r.ownSubject, version: version})
-	if err != nil {
-		return nil, err
-	}
-	switch s.pulsarType {
-	case "", "AVRO":
-		return s.decoder(false, nil)
-	case "JSON":
-		return s.decoder(true, nil)
-	case "STRING":
-		return textDecoder{}, nil
-	}
-	return nil, undecodable{fmt.Errorf("tables have no columns for Pulsar schemas of the type %.40s", s.pulsarType)}
-}
-
-// textDecoder reads Pulsar's type STRING.
-type textDecoder struct{}
-
-var textType = &typed.Type{Kind: typed.String}
-
-func (textDecoder) Type() *typed.Type { return textType }
-
-func (textDecoder) Decode(payload []byte) (typed.Value, error) {
-	if !utf8.Valid(payload) {
-		return typed.Value{}, fmt.Errorf("%w: the text is not UTF-8", schema.ErrPayload)
-	}
-	return typed.Value{Bytes: payload}, nil
-}
-
 // latest returns no convert.ErrUndecodable, because a new version can repair every failure.
 func (r *Resolver) latest(ctx context.Context) (typed.Decoder, error) {
 	if r.current.latest != nil {
@@ -236,10 +217,11 @@ const decodersMax = 64
 type loaded struct {
 	ref ref
 	// parsed is nil if unusable says why.
-	parsed     *schema.Schema
-	unusable   error
-	pulsarType string
-	decoders   []decoderFor
+	parsed   *schema.Schema
+	unusable error
+	decoders []decoderFor
+	// pulsar is nil unless Pulsar's front end has registered the schema.
+	pulsar *pulsarVersion
 }
 
 type decoderFor struct {
