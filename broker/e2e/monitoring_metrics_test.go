@@ -316,7 +316,8 @@ func TestMetricsDocumented(t *testing.T) {
 		ofGroups := name[1] == "flotilla_groups" || strings.HasPrefix(name[1], "flotilla_consumergroup_") // there are none
 		// There are no readers either. The tests in e2e/readers check their gauges.
 		ofReaders := strings.HasPrefix(name[1], "flotilla_reader_backlog_")
-		if !ofGroups && !ofReaders && !served[name[1]] {
+		ofTables := strings.HasPrefix(name[1], "flotilla_table_") // The tests in e2e/tables check these.
+		if !ofGroups && !ofReaders && !ofTables && !served[name[1]] {
 			t.Errorf("%s is documented and not served", name[1])
 		}
 	}

@@ -101,7 +101,10 @@ func TestTableAsAReader(t *testing.T) {
 	s.unpause("t")
 	s.awaitEqual("t", 5)
 	s.wantReader(0, false)
-	s.awaitMetrics(`flotilla_table_state{state="running",topic="t"} 1`, `flotilla_table_rows{topic="t"} 5`)
+	s.awaitMetrics(`flotilla_table_state{state="running",topic="t"} 1`, `flotilla_table_rows{topic="t"} 5`,
+		`flotilla_table_error_rows_total{topic="t"} 0`, `flotilla_table_missed_offsets_total{topic="t"} 0`,
+		`flotilla_table_commit_interval_seconds{topic="t"} 0.1`,
+		`flotilla_table_caught_up_timestamp_seconds{topic="t"}`, `flotilla_table_last_commit_timestamp_seconds{topic="t"}`)
 }
 
 func (s *site) wantReader(backlog int64, paused bool) {
@@ -116,6 +119,7 @@ func (s *site) wantReader(backlog int64, paused bool) {
 	}
 }
 
+// awaitMetrics waits for lines of the metrics. A series without a value matches any value.
 func (s *site) awaitMetrics(want ...string) {
 	s.Helper()
 	web := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
@@ -128,7 +132,8 @@ func (s *site) awaitMetrics(want ...string) {
 		got := slices.DeleteFunc(strings.Split(string(body), "\n"),
 			func(line string) bool { return !strings.Contains(line, `topic="t"`) })
 		for _, line := range want {
-			if !slices.Contains(got, line) {
+			matches := func(served string) bool { return served == line || strings.HasPrefix(served, line+" ") }
+			if !slices.ContainsFunc(got, matches) {
 				return fmt.Errorf("%s is missing from\n%s", line, strings.Join(got, "\n"))
 			}
 		}

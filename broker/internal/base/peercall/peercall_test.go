@@ -14,7 +14,7 @@ func TestEachMethodHasAName(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if constants := regexp.MustCompile(`(?m)^\t\w+ += `).FindAll(source, -1); len(constants) != len(names) {
+	if constants := regexp.MustCompile(`(?m)^(\t|const )\w+ += `).FindAll(source, -1); len(constants) != len(names) {
 		t.Errorf("there are %d methods and %d names", len(constants), len(names))
 	}
 }
