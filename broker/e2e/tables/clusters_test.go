@@ -44,7 +44,7 @@ func TestRestoreWithTheBuiltinCatalog(t *testing.T) {
 	}
 
 	s.awaitState("trimmed", tables.Stopped, trimmed.Location)
-	s.refused(errorOf(s.admin.ResumeTable(t.Context(), "trimmed")), client.CodePolicyViolation, "would lack")
+	s.refused(errorOf(s.admin.ResumeTable(t.Context(), "trimmed")), client.CodePolicyViolation, "could lack")
 	s.must(s.admin.DropTable(t.Context(), "trimmed", false))
 	s.awaitEqual("trimmed", 1)
 	s.wantRows(trimmed, want)
