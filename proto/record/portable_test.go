@@ -59,6 +59,7 @@ func TestCompressionThatClientsCannotRead(t *testing.T) {
 	const gz, sn, lz, zs = record.Gzip, record.Snappy, record.LZ4, record.Zstd
 	frame, skippable := pack(lz, all), []byte{0x50, 0x2a, 0x4d, 0x18, 1, 0, 0, 0, 0}
 	end := len(frame) - 4
+	//lint:ignore SA1019 The test needs a block that S2 reads and Snappy does not.
 	s2Block := s2.Encode(nil, all)
 	xerialOfS2 := binary.BigEndian.AppendUint32(pack(sn, nil), uint32(len(s2Block)))
 

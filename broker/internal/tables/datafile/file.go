@@ -13,7 +13,7 @@ import (
 // file is a Parquet file that grows in memory, a row group at a time.
 type file struct {
 	layout *layout
-	writer *parquet.Writer
+	writer *parquet.Writer //lint:ignore SA1019 GenericWriter panics on some of the schemas that tables have.
 	data   buffer
 	rows   int64
 	groups int
