@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -185,8 +186,11 @@ func TestAnOutageOfTheCatalog(t *testing.T) {
 		w.cfg.OrphanAge = time.Hour
 		w.logs[0].Produce(0, "a=0")
 		w.start()
+		var mu sync.Mutex
 		var attempts []time.Time
 		w.onCommit(func(tableCall) (*format.Table, error) {
+			mu.Lock()
+			defer mu.Unlock()
 			attempts = append(attempts, time.Now())
 			return nil, fmt.Errorf("request %d: %w", len(attempts), errInjected)
 		})
@@ -197,8 +201,11 @@ func TestAnOutageOfTheCatalog(t *testing.T) {
 		if now := w.counted(); now.publishes != before.publishes+1 || now.conversions != before.conversions+1 {
 			w.Errorf("the counts went from %+v to %+v", before, now)
 		}
+		mu.Lock()
+		early := slices.Clone(attempts)
+		mu.Unlock()
 		for i, want := range []time.Duration{1, 2, 4, 8, 16, 30, 30} {
-			if got := attempts[i+1].Sub(attempts[i]); got != want*time.Second {
+			if got := early[i+1].Sub(early[i]); got != want*time.Second {
 				w.Errorf("retry %d came after %v", i+1, got)
 			}
 		}
