@@ -1,8 +1,8 @@
 // Package typed describes the payloads of Avro, Protobuf and JSON schemas in one type system, that of SQL tables.
 //
-// Every value may be null. Enums and UUIDs are strings. A union of null and T is T, and any other union is a struct with
-// a field for each branch. A uint32 is a Long, and a uint64 a Decimal(20, 0). Parts of a schema that are recursive or
-// open are strings of JSON text.
+// Every value may be null. Enums and UUIDs are strings. A union of null and T is T, and any other union is a struct
+// with a field for each branch. A uint32 is a Long, and a uint64 a Decimal(20, 0). Parts of a schema that are recursive
+// or open are strings of JSON text.
 package typed
 
 // Kind is the kind of a type. The numbers travel between brokers, and never change.

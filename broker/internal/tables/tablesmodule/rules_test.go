@@ -449,7 +449,8 @@ func TestTableWaits(t *testing.T) {
 func TestOwnerOf(t *testing.T) {
 	want := state.Owner{ClusterID: "a", TopicID: "01"}
 	property, _ := json.Marshal(map[string]any{"version": 1, "cluster_id": "a", "topic_id": "01"})
-	for value, want := range map[string]state.Owner{string(property): want, "": {}, `{"cluster_id":"a","topic_id":1}`: {}} {
+	owners := map[string]state.Owner{string(property): want, "": {}, `{"cluster_id":"a","topic_id":1}`: {}}
+	for value, want := range owners {
 		if got := ownerOf(&format.Metadata{Properties: map[string]string{commit.ProgressProperty: value}}); got != want {
 			t.Errorf("%q: %+v", value, got)
 		}
