@@ -33,7 +33,30 @@ func (g Guard) setsOnTopic(name string, settings map[string]string) error {
 	if err := g.sets(settings, func() error { return g.Topic(read, name) }); err != nil {
 		return err
 	}
-	return g.setsTable(name, settings)
+	if err := g.setsTable(name, settings); err != nil {
+		return err
+	}
+	return g.namesTable(name, settings)
+}
+
+// namesTable checks a table's name that is not its topic's. Such a table shows the caller's records under the name of
+// another topic, and keeps that topic from having a table. So the caller needs the permissions to create that topic, to
+// write to it, and to turn its table off. Create alone would not do, because it gives no power over an existing topic.
+//
+// The check does not ask whether that topic exists or which catalog is in use, because both can change afterwards.
+func (g Guard) namesTable(name string, settings map[string]string) error {
+	table := strings.TrimSpace(settings[tablesettings.TableNameKey]) // as it will be stored
+	if table == "" || table == tenancy.Local(name) {
+		return nil
+	}
+	other := tenancy.Of(name).Qualify(table)
+	if err := g.createsTopic(other); err != nil {
+		return err
+	}
+	if err := g.Topic(write, other); err != nil {
+		return err
+	}
+	return g.Topic(alterConfigs, other)
 }
 
 // setsTable checks the settings of a topic's table. The table copies the records to a store where no ACLs apply, and

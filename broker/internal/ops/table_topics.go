@@ -62,12 +62,14 @@ var (
 		Hide: hideMetadata, Tenant: InArg | InResult, Quota: RequestTime, Uncounted: true})
 )
 
-// authorizeNewTopic also accepts the permission on the cluster, for a topic in the caller's own tenant.
-func authorizeNewTopic(g Guard) error {
-	if tenancy.Of(g.Arg.(*api.CreateTopicRequest).Name) == g.Tenant() && g.MayOnCluster(create) {
+func authorizeNewTopic(g Guard) error { return g.createsTopic(g.Arg.(*api.CreateTopicRequest).Name) }
+
+// createsTopic also accepts the permission on the cluster, for a topic in the caller's own tenant.
+func (g Guard) createsTopic(name string) error {
+	if tenancy.Of(name) == g.Tenant() && g.MayOnCluster(create) {
 		return nil
 	}
-	return g.CheckTarget()
+	return g.Topic(create, name)
 }
 
 func hideTopicSettings(g Guard) {

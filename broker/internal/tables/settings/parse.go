@@ -48,7 +48,8 @@ var Definitions = []Definition{
 		parseSubject},
 	{TableNameKey, "",
 		"The table's name in an external catalog, of up to 255 letters, digits, _ and -. Some catalogs allow only " +
-			"a-z, 0-9 and _. A table keeps the name with which it was created. Empty: the topic's name.",
+			"a-z, 0-9 and _. A table keeps the name with which it was created. Setting it needs the permissions create, " +
+			"write and alter-configs on a topic of that name. Empty: the topic's name.",
 		parseName},
 	{CommitKey, "60000",
 		"The interval between commits to the table, in milliseconds (default 1 minute). An idle topic has no commits. " +
