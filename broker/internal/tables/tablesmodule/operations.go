@@ -75,6 +75,7 @@ func (m *Module) describe(v *view, caller tenancy.Key) tables.Table {
 		out.Name = externalName(v.name, v.wantedName())
 	}
 	out.State, out.Reason = v.condition()
+	out.Reason = v.qualifyCommands(out.Reason)
 	if t := v.table; t != nil {
 		out.Exists = v.isLoadable() || v.external && t.External && t.Exists()
 		out.Location, out.Rows, out.ErrorRows, out.Missed = t.Location, t.Rows, t.ErrorRows, t.Missed
@@ -176,8 +177,7 @@ func (m *Module) checkStillInCatalog(ctx context.Context, v *view) error {
 	}
 	t, err := m.loadExternal(ctx, v)
 	if errors.Is(err, format.ErrNoTable) || err == nil && t.Metadata.UUID != v.table.TableUUID {
-		return api.Errorf(api.CodePolicyViolation, "cannot resume the table of topic %q: the catalog no longer has it: "+
-			"begin a new one with %s", v.name, v.command("drop"))
+		return v.refuseResume("the catalog no longer has it: begin a new one with " + v.command("drop"))
 	}
 	return nil
 }

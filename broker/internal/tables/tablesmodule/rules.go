@@ -175,6 +175,15 @@ func (v *view) command(verb string) string {
 	return fmt.Sprintf("'flotilla table %s %s'", verb, tenancy.Local(v.name))
 }
 
+// qualifyCommands gives the commands in a text the topic's stored name. Without the tenant's prefix, an operator's
+// command would reach the default tenant's table. The prefix is removed again for the users of the tenant.
+func (v *view) qualifyCommands(text string) string {
+	for _, verb := range []string{"drop", "resume"} {
+		text = strings.ReplaceAll(text, v.command(verb), fmt.Sprintf("'flotilla table %s %s'", verb, v.name))
+	}
+	return text
+}
+
 // text prepares a text for the object. The tenant's prefix goes first, so that no part of one is left at the end.
 func (v *view) text(s string) string {
 	s = tenancy.Of(v.name).LocalText(s)
@@ -230,7 +239,7 @@ func (v *view) inherits(clusterID string, topicID [16]byte, topic string) bool {
 // resume ends a stop and a pause.
 func (v *view) resume() error {
 	if !hasTable(v.topic) {
-		return api.Errorf(api.CodePolicyViolation, "cannot resume the table of topic %q: %s", v.name, v.reasonDetached())
+		return v.refuseResume(v.reasonDetached())
 	}
 	t := v.table
 	if t == nil {
@@ -241,7 +250,7 @@ func (v *view) resume() error {
 		reason = v.reasonIncomplete()
 	}
 	if reason != "" {
-		return api.Errorf(api.CodePolicyViolation, "cannot resume the table of topic %q: %s", v.name, reason)
+		return v.refuseResume(reason)
 	}
 	t.Paused = false
 	if t.Stopped == "" {
@@ -253,6 +262,11 @@ func (v *view) resume() error {
 		t.ClusterID, t.Takeover = v.clusterID, true
 	}
 	return nil
+}
+
+func (v *view) refuseResume(reason string) error {
+	return api.Errorf(api.CodePolicyViolation, "cannot resume the table of topic %q: %s", v.name,
+		v.qualifyCommands(reason))
 }
 
 // swap implements builtin.Pointer.Swap.

@@ -96,7 +96,8 @@ func (w *world) settle() {
 		return v.settle(func(*metadata.Topic) (bool, error) { return !w.trimmed, nil })
 	}
 	w.must(rule)
-	if w.must(rule) != 0 {
+	writes := w.must(rule)
+	if writes != 0 {
 		w.Fatalf("settling again changes %+v", w.table())
 	}
 }
@@ -140,7 +141,8 @@ func (w *world) expect(want tables.State, parts ...string) {
 
 func (w *world) expectNoResume() {
 	w.Helper()
-	if _, err := w.view().apply((*view).resume); api.CodeOf(err) != api.CodePolicyViolation {
+	_, err := w.view().apply((*view).resume)
+	if api.CodeOf(err) != api.CodePolicyViolation {
 		w.Fatalf("resuming: %v", err)
 	}
 }
@@ -248,14 +250,16 @@ func TestOldCommitterChangesNothing(t *testing.T) {
 	w.commit(10)
 	old := (&worker{}).newSession(w.view())
 	late, _ := w.view().apply(func(v *view) error { return v.swap(v.table.Pointer, v.parent+"/uuid/metadata/late") })
-	if _, err := w.view().apply(func(v *view) error { return v.swap("", "other") }); !errors.Is(err, format.ErrConflict) {
+	_, err := w.view().apply(func(v *view) error { return v.swap("", "other") })
+	if !errors.Is(err, format.ErrConflict) {
 		t.Fatalf("swapping from another pointer: %v", err)
 	}
 	w.drop()
 	if err := old.checkTerm(w.view()); !errors.Is(err, errSuperseded) {
 		t.Fatalf("the committer of a dropped table: %v", err)
 	}
-	if err := w.write(late); err == nil || w.table().Exists() {
+	err = w.write(late)
+	if err == nil || w.table().Exists() {
 		t.Fatalf("a write from before the drop: %v, %+v", err, w.table())
 	}
 
@@ -276,7 +280,8 @@ func TestPublish(t *testing.T) {
 		"shorter":       {TableUUID: "uuid", Next: []record.Offset{11}},
 		"another table": {TableUUID: "other", Next: []record.Offset{99, 99}},
 	} {
-		if w.publish(p, true) != 0 {
+		writes := w.publish(p, true)
+		if writes != 0 {
 			t.Fatalf("%s: the table is now %+v", name, w.table())
 		}
 	}
@@ -520,6 +525,26 @@ func TestANameOpensNoOtherTopicsTable(t *testing.T) {
 	}
 	if !v.inherits("b", other, "orders") {
 		t.Error("a copy of the topic cannot take its table over")
+	}
+}
+
+func TestCommandsNameATenantsTableForOperators(t *testing.T) {
+	tenant := tenancy.NewKey("acme")
+	w := newWorld(t, tenant.Qualify("orders"), false)
+	w.commit(10)
+	w.createTopic(2)
+	w.settle()
+	_, err := w.view().apply((*view).resume)
+	if err == nil {
+		t.Fatal("the table of an earlier topic was resumed")
+	}
+	for _, text := range []string{err.Error(), (&Module{}).describe(w.view(), tenancy.Default).Reason} {
+		if !strings.Contains(text, "'flotilla table drop "+w.base.name+"'") {
+			t.Errorf("an operator gets %q", text)
+		}
+		if local := tenant.LocalText(text); !strings.Contains(local, "'flotilla table drop orders'") {
+			t.Errorf("the tenant gets %q", local)
+		}
 	}
 }
 
