@@ -2,9 +2,13 @@ package client
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
@@ -29,7 +33,7 @@ type Table struct {
 	// Lag counts the offsets that the table has yet to commit. It is negative if it is unknown. Only DescribeTable
 	// measures it.
 	Lag int64
-	// ErrorRows counts the rows of records that could not be decoded.
+	// Rows includes ErrorRows, which counts the rows of records that could not be decoded.
 	Rows, ErrorRows int64
 	// MissedOffsets counts the offsets that were deleted from the log before the table had them.
 	MissedOffsets int64
@@ -70,6 +74,24 @@ func (a *Admin) DescribeTable(ctx context.Context, topic string) (Table, error) 
 			return pb.NewTablesClient(cn.cc).DescribeTable(ctx, q)
 		})
 	return tableOf(r.GetTable()), err
+}
+
+// PauseTable stops the commits to a table until ResumeTable. Retention and compaction wait for a paused table. It is
+// PauseReader for the topic's reader of the kind iceberg-table, and fails with CodePolicyViolation if the table is
+// detached.
+func (a *Admin) PauseTable(ctx context.Context, topic string) (Table, error) {
+	err := a.PauseReader(ctx, ReaderRef{Topic: topic, Kind: "iceberg-table", Name: topic})
+	noReader := errors.Is(err, CodeUnknownGroup) || errors.Is(err, CodeUnknownTopicOrPartition)
+	if err != nil && !noReader {
+		return Table{}, err
+	}
+	t, err := a.DescribeTable(ctx, topic)
+	if err != nil || !noReader {
+		return t, err
+	}
+	message := fmt.Sprintf("cannot pause the table of topic %q: %s", topic, t.Reason)
+	return Table{}, &Error{Op: "PauseTable", Code: CodePolicyViolation, Partition: -1, Message: message,
+		cause: status.Error(codes.FailedPrecondition, message)} // as a broker's refusal has it
 }
 
 // ResumeTable lets a stopped or paused table continue. The brokers compare the table with the log again, and stop it

@@ -36,11 +36,13 @@ func testWithoutRead(s suite) {
 	u.allow(api.OpDescribe, "orders")
 	u.lists("flotilla", "orders")
 	u.asks(head, orders, http.StatusNoContent)
-	if body := u.asks(get, orders, http.StatusForbidden); strings.Contains(body, "table-uuid") {
+	body := u.asks(get, orders, http.StatusForbidden)
+	if strings.Contains(body, "table-uuid") {
 		s.Errorf("the refusal has metadata: %s", body)
 	}
 	u.allow(api.OpRead, "orders")
-	if body := u.asks(get, orders, http.StatusOK); !strings.Contains(body, "table-uuid") {
+	body = u.asks(get, orders, http.StatusOK)
+	if !strings.Contains(body, "table-uuid") {
 		s.Errorf("the response has no metadata: %s", body)
 	}
 }
@@ -97,6 +99,36 @@ func testSettings(s suite) {
 	u.fails("name a subject without Read", err, client.CodeClusterNotAuthorized)
 }
 
+func testPause(s suite) {
+	s.root().createTable("pausable")
+	u := s.user("pauser")
+	u.allow(api.OpRead, "pausable")
+	for _, topic := range []string{"pausable", "absent"} {
+		_, err := u.admin.PauseTable(s.Context(), topic)
+		u.fails("pause "+topic, err, client.CodeTopicNotAuthorized)
+	}
+	u.allow(api.OpDescribe, "pausable")
+	u.allow(api.OpAlterConfigs, "pausable")
+	t, err := u.admin.PauseTable(s.Context(), "pausable")
+	if err != nil || t.State != "paused" {
+		s.Errorf("the table is %+v, %v", t, err)
+	}
+}
+
+// An operator who ran a command with the tenant's name of the topic would change a table of the default tenant.
+func testCommandsForOperator(s suite) {
+	owner, prefix := s.tenant("hints")
+	owner.createTable("orders")
+	own, err := owner.admin.PauseTable(s.Context(), "orders")
+	if err != nil || !strings.Contains(own.Reason, "'flotilla table resume orders'") {
+		s.Errorf("the tenant sees %+v, %v", own, err)
+	}
+	seen, err := s.root().admin.DescribeTable(s.Context(), prefix+"orders")
+	if err != nil || !strings.Contains(seen.Reason, "'flotilla table resume "+prefix+"orders'") {
+		s.Errorf("the operator sees %+v, %v", seen, err)
+	}
+}
+
 func testTenants(s suite) {
 	acme, acmePrefix := s.tenant("acme")
 	other, _ := s.tenant("other-co")
@@ -104,10 +136,13 @@ func testTenants(s suite) {
 	acme.createTable("plans")
 	acme.lists("flotilla_acme", "orders", "plans")
 	other.lists("flotilla_other_co")
-	if body := acme.asks(get, "", http.StatusOK); !strings.Contains(body, `[["flotilla_acme"]]`) {
+	body := acme.asks(get, "", http.StatusOK)
+	if !strings.Contains(body, `[["flotilla_acme"]]`) {
 		s.Errorf("the tenant's namespaces are %s", body)
 	}
-	if acme.asks(get, "/flotilla_acme/tables/orders", http.StatusOK) == s.root().asks(get, orders, http.StatusOK) {
+	own := acme.asks(get, "/flotilla_acme/tables/orders", http.StatusOK)
+	ofDefault := s.root().asks(get, orders, http.StatusOK)
+	if own == ofDefault {
 		s.Error("the tenant got the default tenant's table")
 	}
 	for _, path := range []string{"/flotilla/tables", orders, "/flotilla_acme/tables/secret"} {

@@ -46,7 +46,11 @@ func TestAccess(t *testing.T) {
 		{"revocation", testRevocation},
 		{"resume and drop", testResumeAndDrop},
 		{"settings", testSettings},
+		{"names", testNames},
+		{"pause", testPause},
 		{"tenants", testTenants},
+		{"a tenant's names", testNamesOfTenant},
+		{"an operator's commands", testCommandsForOperator},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			s := s
@@ -118,7 +122,12 @@ func (s suite) tenant(name string) (owner user, prefix string) {
 
 func (u user) allow(op api.Operation, topic string) {
 	u.s.Helper()
-	acl := api.ACL{Type: api.ResourceTopic, Name: topic, Pattern: api.PatternLiteral, Principal: "User:" + u.name,
+	u.allowOn(op, api.ResourceTopic, topic)
+}
+
+func (u user) allowOn(op api.Operation, kind api.ResourceType, name string) {
+	u.s.Helper()
+	acl := api.ACL{Type: kind, Name: name, Pattern: api.PatternLiteral, Principal: "User:" + u.name,
 		Host: "*", Operation: op, Permission: api.Allow}
 	u.s.must(errors.Join(u.s.c.Broker(1).CreateACLs(u.s.Context(), []api.ACL{acl})...))
 }

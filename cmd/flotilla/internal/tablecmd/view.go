@@ -105,6 +105,14 @@ func writeTable(w io.Writer, t client.Table) {
 	out.Write(w)
 }
 
+// writeChanged reports a pause or its end. The table may still not commit, and then the reason says why.
+func writeChanged(w io.Writer, did string, t client.Table) {
+	cli.Printf(w, "%s the table of topic %s; its state is %s\n", did, t.Topic, t.State)
+	if t.Reason != "" && t.State != did {
+		cli.Printf(w, "Reason: %s\n", t.Reason)
+	}
+}
+
 func writeDropped(w io.Writer, d droppedJSON) {
 	files := "the files that this cluster has written will be deleted"
 	if d.KeepFiles {

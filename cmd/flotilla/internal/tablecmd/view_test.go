@@ -52,6 +52,20 @@ func TestListHasOneLineForEachTable(t *testing.T) {
 	}
 }
 
+func TestAChangeExplainsAnotherState(t *testing.T) {
+	paused := client.Table{Topic: "orders", State: "paused", Reason: "it was paused"}
+	for want, table := range map[string]client.Table{
+		"paused the table of topic orders; its state is paused\n":                                     paused,
+		"paused the table of topic eu.orders; its state is stopped\nReason: first\\nState: running\n": stopped,
+	} {
+		var got strings.Builder
+		writeChanged(&got, "paused", table)
+		if got.String() != want {
+			t.Errorf("got %q, want %q", &got, want)
+		}
+	}
+}
+
 func TestJSONHasNullForUnknownFigures(t *testing.T) {
 	for _, c := range []struct {
 		view any
@@ -64,7 +78,8 @@ func TestJSONHasNullForUnknownFigures(t *testing.T) {
 		{tableToJSON(stopped), `"lastCommitMs":1000`},
 	} {
 		var got strings.Builder
-		if err := cli.WriteJSON(&got, c.view); err != nil || !strings.Contains(got.String(), c.want) {
+		err := cli.WriteJSON(&got, c.view)
+		if err != nil || !strings.Contains(got.String(), c.want) {
 			t.Errorf("got %s, %v; want %s", &got, err, c.want)
 		}
 	}

@@ -1,0 +1,43 @@
+package tablecmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+)
+
+func dropCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "drop TOPIC",
+		Short: "Remove a table from its catalog, and delete its files",
+		Long: `Remove a table from its catalog, and delete its files. The topic and its records stay. Confirm at the
+prompt, or pass --yes.
+
+If the topic still has iceberg.mode, a new table begins, which can get only the records that the log
+still has. To be left without a table, set iceberg.mode=off first.`,
+		Example: `  flotilla topic alter orders --set iceberg.mode=off
+  flotilla table drop orders --yes
+  flotilla table drop invoices --keep-files --yes`,
+		Args: cli.ExactArgs("TOPIC"),
+	}
+	keepFiles := cmd.Flags().Bool("keep-files", false, "leave the table's files in the store")
+	cli.CLIOnly(cmd, "keep-files")
+	action := func(args []string) string {
+		if *keepFiles {
+			return fmt.Sprintf("drop the table of topic %q and keep its files", args[0])
+		}
+		return fmt.Sprintf("drop the table of topic %q and delete its files", args[0])
+	}
+	return a.Confirming(cmd, action, func(ctx context.Context, admin *client.Admin, args []string) error {
+		if err := admin.DropTable(ctx, args[0], *keepFiles); err != nil {
+			return err
+		}
+		dropped := droppedJSON{Topic: args[0], Result: "dropped", KeepFiles: *keepFiles}
+		return a.Emit(dropped, func(w io.Writer) { writeDropped(w, dropped) })
+	})
+}
