@@ -58,7 +58,8 @@ func actionCases(mirrorSource string) []actionCase {
 		{name: "purge-queue", audited: "PurgeQueue", fields: f("queue act-queue")},
 		{name: "redrive", audited: "Redrive", fields: f("queue act-queue.dead")},
 
-		{name: "resume-table", audited: "ResumeTable", fields: f("topic act-table"), found: pausedTable},
+		{name: "pause-table", audited: "AlterReader", fields: f("topic act-table"), found: runningTable},
+		{name: "resume-table", audited: "ResumeTable", fields: f("topic act-table")},
 		{name: "drop-table", audited: "DropTable", fields: f("topic act-table keep-files 1")},
 
 		{name: "publish-mqtt", audited: "ConsoleAction", fields: f("topic act/a value v retain 1")},
@@ -110,10 +111,8 @@ func subscribeBilling(s suite) []string {
 	return nil
 }
 
-func pausedTable(s suite) []string {
+func runningTable(s suite) []string {
 	createTable(s, s.root(), "act-table")
-	s.must(s.admin.PauseReader(s.Context(),
-		client.ReaderRef{Topic: "act-table", Kind: "iceberg-table", Name: "act-table"}))
 	return nil
 }
 

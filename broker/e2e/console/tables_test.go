@@ -38,14 +38,21 @@ func testTables(s suite) {
 	root.shows("/reader?topic=lake-orders&kind=iceberg-table&name=lake-orders", page, "pause-reader", "!reset-reader",
 		"!<h2>Clients")
 	root.shows(page, "<b>1 row</b>", "lag <b>0</b>", `lake."flotilla"."lake-orders"`, "file://",
-		"ENDPOINT 'https://"+s.b.Addr("iceberg")+"', TOKEN 'broker-1:PASSWORD'", "drop-table", "!resume-table")
+		"ENDPOINT 'https://"+s.b.Addr("iceberg")+"', TOKEN 'broker-1:PASSWORD'", "drop-table", "!resume-table",
+		"SET ca_cert_file = 'ca.crt';", `ssl={"cabundle": "ca.crt"}`, "pause-table")
+	root.shows(preview("pause-table", "topic", "lake-orders"), "its topic grows", "flotilla table pause lake-orders")
+	root.does("pause-table", "topic", "lake-orders")
+	root.shows(page, `"tag bad">paused`, "resume-table", "!pause-table")
+	root.does("resume-table", "topic", "lake-orders")
+	root.shows(page, "pause-table", "!resume-table")
 	root.shows(preview("drop-table", "topic", "lake-orders"), "with 1 row", "A new table then begins",
 		"flotilla table drop lake-orders")
 
 	s.user("lake-viewer", allow(api.OpDescribe, api.ResourceTopic, "lake-orders")).shows("/topic?name=lake-orders", page)
 	outsider := s.user("lake-outsider")
 	outsider.shows("/tables", "--set iceberg.mode=schema", "!lake-orders")
-	if status, body := outsider.get(page); status != http.StatusForbidden {
+	status, body := outsider.get(page)
+	if status != http.StatusForbidden {
 		s.Errorf("a table without ACLs: status %d:\n%s", status, body)
 	}
 

@@ -5,10 +5,17 @@ import (
 	"fmt"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/readers"
 	"github.com/flotilla-log/flotilla/broker/internal/tables"
 )
 
 var tableActions = []action{
+	{
+		Name: "pause-table", Group: "Tables", Title: "Pause a table", Button: "Pause",
+		Does: "table pause", plan: planPauseTable, run: runPauseTable,
+		About:  "Stops the commits to an Iceberg table. Queries still get the rows that it has.",
+		Fields: []field{topicField},
+	},
 	{
 		Name: "resume-table", Group: "Tables", Title: "Resume a table", Button: "Resume",
 		Does: "table resume", plan: planResumeTable, run: runResumeTable,
@@ -34,6 +41,34 @@ func (f form) tableToChange(ctx context.Context, b Broker, needs ...api.Operatio
 		}
 	}
 	return tables.DescribeTable(ctx, whole(b), f["topic"])
+}
+
+// canPause is false for a table that does not commit anyway until somebody changes it.
+func canPause(t tables.Table) bool {
+	return t.State != tables.Paused && t.State != tables.Stopped && t.State != tables.Detached
+}
+
+func planPauseTable(ctx context.Context, b Broker, f form) (plan, error) {
+	t, err := f.tableToChange(ctx, b, api.OpAlterConfigs)
+	if err != nil {
+		return plan{}, err
+	}
+	p := plan{Command: command("table", "pause", t.Topic)}
+	if !canPause(t) {
+		p.Text, p.Nothing = fmt.Sprintf("The table of topic %s is %s, so it does not commit.", t.Topic, t.State), true
+		return p, nil
+	}
+	p.Text, p.State = fmt.Sprintf("Pauses the table of topic %s.", t.Topic), fmt.Sprint(topicIDs(b, t.Topic))
+	p.Notes = []string{"Retention and compaction wait for a paused table, so its topic grows. " +
+		"With iceberg.max.backlog.bytes, iceberg.backlog.policy applies beyond that limit."}
+	return p, nil
+}
+
+func runPauseTable(ctx context.Context, b Broker, f form) (string, error) {
+	topic := f["topic"]
+	_, err := readers.Alter(ctx, whole(b),
+		readers.AlterRequest{Topic: topic, Kind: readers.IcebergTable, Name: topic, Action: readers.Pause})
+	return tableLink(topic), err
 }
 
 func planResumeTable(ctx context.Context, b Broker, f form) (plan, error) {
@@ -76,6 +111,9 @@ func planDropTable(ctx context.Context, b Broker, f form) (plan, error) {
 	if t.State != tables.Detached {
 		p.Notes = []string{"A new table then begins, which can get only the records that the log still has. " +
 			"To be left without a table, set iceberg.mode=off first."}
+	}
+	if !f.isChecked("keep-files") {
+		p.Notes = append(p.Notes, "Only the files that this cluster has written are deleted.")
 	}
 	return p, nil
 }

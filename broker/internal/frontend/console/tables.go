@@ -26,10 +26,13 @@ type tableView struct {
 	// NoQueries says why there are no Queries.
 	Queries   []tableQuery
 	NoQueries string
-	// NeedsPassword is set if the queries have a placeholder for it.
-	NeedsPassword bool
-	Command       string
+	// Secured is set if the queries have placeholders for a password and the CA.
+	Secured bool
+	Command string
 }
+
+// CanPause reports whether the page offers to pause the table.
+func (v *tableView) CanPause() bool { return canPause(v.Table) }
 
 // tableQuery reads a table with one program.
 type tableQuery struct{ Program, Code string }
@@ -65,6 +68,8 @@ func tablePage(q *request) (any, string, error) {
 	}
 	v := &tableView{Table: t, SQLName: sqlName(t), Command: command("table", "describe", topic)}
 	switch addr := q.icebergAddr(); {
+	case !t.Exists && t.Location != "":
+		v.NoQueries = "The table belongs to another cluster or catalog, so this cluster's catalog does not have it."
 	case !t.Exists:
 		v.NoQueries = "The catalog does not have the table yet."
 	case list.External:
@@ -83,18 +88,19 @@ func (v *tableView) showQueries(q *request, addr string) {
 	if q.who != api.Anonymous {
 		scheme, token = "https://", tenancy.LoginName(q.who.Name)+":PASSWORD"
 	}
-	v.NeedsPassword = token != ""
+	v.Secured = token != ""
 	v.Queries = tableQueries(v.Table, scheme+addr, token)
 }
 
-// tableQueries takes an empty token for a catalog without authentication. Python reads Go's quoted strings.
+// tableQueries takes an empty token for a catalog without TLS and authentication. Python reads Go's quoted strings.
 func tableQueries(t tables.Table, url, token string) []tableQuery {
-	duckLogin, pythonLogin := "AUTHORIZATION_TYPE 'none'", ""
+	duckCA, duckLogin, pythonLogin := "", "AUTHORIZATION_TYPE 'none'", ""
 	if token != "" {
-		duckLogin, pythonLogin = "TOKEN "+sqlQuote(token, "'"), fmt.Sprintf(", token=%q", token)
+		duckCA, duckLogin = "SET ca_cert_file = 'ca.crt';\n", "TOKEN "+sqlQuote(token, "'")
+		pythonLogin = fmt.Sprintf(`, token=%q, ssl={"cabundle": "ca.crt"}`, token)
 	}
 	return []tableQuery{
-		{"DuckDB", fmt.Sprintf(`ATTACH 'flotilla' AS lake (TYPE iceberg, ENDPOINT %s, %s);
+		{"DuckDB", duckCA + fmt.Sprintf(`ATTACH 'flotilla' AS lake (TYPE iceberg, ENDPOINT %s, %s);
 SELECT * FROM lake.%s LIMIT 10;`, sqlQuote(url, "'"), duckLogin, sqlName(t))},
 		{"PyIceberg", fmt.Sprintf(`from pyiceberg.catalog import load_catalog
 catalog = load_catalog("flotilla", type="rest", uri=%q%s)

@@ -41,11 +41,13 @@ func TestTablePages(t *testing.T) {
 		{"/tables", "", tables.List{Tables: stopped}, []string{one, `"tag bad">stopped`, "never"}},
 		{one, addr, tables.List{Tables: stopped}, []string{"<i>reason", "<i>error", "<b>1 row</b>", "resume-table",
 			"ENDPOINT 'http://127.0.0.1:8181', AUTHORIZATION_TYPE 'none'", `lake."flotilla"."eu.orders"`,
-			`load_table(("flotilla", "eu.orders"))`, "!PASSWORD"}},
+			`load_table(("flotilla", "eu.orders"))`, "!PASSWORD", "!ca.crt", "!pause-table"}},
 		{one, "", tables.List{Tables: stopped}, []string{"--iceberg-addr", "!ATTACH"}},
 		{one, addr, tables.List{Tables: stopped, External: true}, []string{"external catalog", "!ATTACH"}},
 		{one, addr, tables.List{Tables: []tables.Table{{Topic: "eu.orders", State: tables.Starting}}},
-			[]string{"does not have the table yet", "!ATTACH", "!resume-table", "drop-table"}},
+			[]string{"does not have the table yet", "!ATTACH", "!resume-table", "pause-table", "drop-table"}},
+		{one, addr, tables.List{Tables: []tables.Table{{Topic: "eu.orders", State: tables.Detached, Location: "s3://old"}}},
+			[]string{"another cluster or catalog", "!the table yet", "!ATTACH", "!resume-table", "!pause-table"}},
 	} {
 		console := New(Options{Mode: Full, Access: func(api.Caller) api.Broker { return fixedTables{list: c.list} }})
 		console.icebergAddr = func() string { return c.addr }
@@ -71,6 +73,16 @@ func TestTableQueriesQuoteNames(t *testing.T) {
 			if !strings.Contains(queries[i].Code, word) {
 				t.Errorf("want %s in:\n%s", word, queries[i].Code)
 			}
+		}
+	}
+}
+
+func TestSecuredTableQueriesTrustTheCA(t *testing.T) {
+	queries := tableQueries(tables.Table{Namespace: "flotilla", Name: "orders"}, "https://127.0.0.1:1", "ada:PASSWORD")
+	for i, want := range []string{"SET ca_cert_file = 'ca.crt';\nATTACH ",
+		`token="ada:PASSWORD", ssl={"cabundle": "ca.crt"})`} {
+		if !strings.Contains(queries[i].Code, want) {
+			t.Errorf("want %s in:\n%s", want, queries[i].Code)
 		}
 	}
 }
