@@ -20,9 +20,11 @@ func TestMaintenance(t *testing.T) {
 		cfg.Seams.TableOrphanAge, cfg.Seams.TableMaintainEvery = 4*time.Second, 200*time.Millisecond
 	})
 	s.createRaw("t", settings.PartitionByKey, "none", settings.SnapshotRetentionKey, "1000")
-	location := s.mustMetadata("t").Location
+	created := s.mustMetadata("t")
+	location := created.Location
 	files := s.files(location)
-	orphan, foreign := format.NewURI(location, "data", ".parquet"), location+"/data/of-another-program.parquet"
+	orphan := format.TagOf(created.UUID).NewURI(location, "data", ".parquet")
+	foreign := location + "/data/of-another-program.parquet"
 	s.must(files.Create(t.Context(), orphan, []byte("x")))
 	s.must(files.Create(t.Context(), foreign, []byte("x")))
 	for i := range commits {
@@ -48,4 +50,17 @@ func TestMaintenance(t *testing.T) {
 	s.awaitEqual("t", commits)
 	s.produce("t", "after")
 	s.awaitEqual("t", commits+1)
+}
+
+func TestADropLeavesTheFilesOfAnotherTableAtTheLocation(t *testing.T) {
+	t.Parallel()
+	s := start(t, externalCatalog(t), 1)
+	location := s.createFilled("t").Location
+	others := format.TagOf(format.NewUUID()).NewURI(location, "data", ".parquet")
+	s.must(s.files(location).Create(t.Context(), others, []byte("x")))
+	s.must(s.admin.DropTable(t.Context(), "t", false))
+	s.awaitEqual("t", 3) // The new table begins once the removal has ended.
+	if got := s.stored(location); !slices.Equal(got, []string{others}) {
+		t.Errorf("the location has %q, want only %s", got, others)
+	}
 }

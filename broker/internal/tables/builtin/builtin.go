@@ -143,7 +143,8 @@ func (c *catalog) publish(ctx context.Context, old string, m *format.Metadata) (
 	if err != nil {
 		return nil, err
 	}
-	t := &format.Table{MetadataLocation: format.NewURI(m.Location, metadataFolder, ".metadata.json"), Metadata: m}
+	uri := format.TagOf(m.UUID).NewURI(m.Location, metadataFolder, ".metadata.json")
+	t := &format.Table{MetadataLocation: uri, Metadata: m}
 	if err := files.Create(ctx, t.MetadataLocation, data); err != nil {
 		return nil, err
 	}

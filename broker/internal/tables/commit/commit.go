@@ -86,8 +86,6 @@ type tableState struct {
 	// stale is set if the catalog may have a later version that this committer has written.
 	stale   bool
 	pending *pending
-	// filesAfterMs is the progress.FilesAfterMs for the first commit, or nil.
-	filesAfterMs *int64
 	refusals
 	upkeep
 }

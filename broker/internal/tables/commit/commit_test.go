@@ -1,6 +1,7 @@
 package commit
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -493,38 +494,64 @@ func TestMaintenance(t *testing.T) {
 	})
 }
 
-func TestALocationThatAnotherTableHasUsed(t *testing.T) {
-	for _, inUse := range []bool{false, true} {
-		inWorld(t, 1, func(w *world) {
-			w.cfg.OrphanAge, w.src.Settings.Maintenance = time.Hour, true
-			w.cfg.SharesLocation = func(*format.Metadata) bool { return inUse }
-			w.start()()
-			w.running.Wait()
-			m, files := w.table()
-			create := func() string {
-				uri := format.NewURI(m.Location, "data", ".parquet")
-				w.check(files.Create(w.Context(), uri, []byte("x")))
-				return uri
+// TestALocationThatAnotherTableUses also shows that leaders, snapshots, merges and the catalog all use the table's tag.
+func TestALocationThatAnotherTableUses(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.cfg.OrphanAge = time.Hour
+		w.src.Settings.Maintenance, w.src.Settings.SnapshotRetention = true, time.Minute
+		w.logs[0].Produce(0, "a=0")
+		w.start()
+		w.logs[0].Produce(0, "a=1")
+		w.pass(interval)
+		m, files := w.table()
+		tag := format.TagOf(m.UUID)
+		orphan := tag.NewURI(m.Location, "data", ".parquet")
+		others := format.TagOf(format.NewUUID()).NewURI(m.Location, "data", ".parquet")
+		w.check(files.Create(w.Context(), orphan, []byte("x")))
+		w.check(files.Create(w.Context(), others, []byte("x")))
+		w.pass(3 * time.Hour)
+		w.expectRows("0/0 a=0", "0/1 a=1")
+		var untagged []string
+		for info, err := range files.List(w.Context()) {
+			w.check(err)
+			if info.URI == orphan {
+				w.Error("the orphan is still in the store")
 			}
-			kept := create()
-			w.pass(time.Second)
-			w.start()
-			w.pass(2 * time.Hour)
-			w.logs[0].Produce(0, "a=0")
-			w.pass(2 * interval)
-			orphan := create()
-			w.pass(2 * time.Hour)
-			w.expectRows("0/0 a=0")
-			_, keptErr := format.ReadFile(w.Context(), files, kept, 1)
-			_, orphanErr := format.ReadFile(w.Context(), files, orphan, 1)
-			if keptErr != nil || (orphanErr == nil) != inUse {
-				w.Errorf("in use %v: the earlier table's file: %v, the orphan: %v", inUse, keptErr, orphanErr)
+			if !tag.Marks(info.URI) {
+				untagged = append(untagged, info.URI)
 			}
-			if inUse {
-				w.expectWarning("the same location")
+		}
+		if !slices.Equal(untagged, []string{others}) {
+			w.Errorf("the files without the table's tag are %q, want only %s", untagged, others)
+		}
+	})
+}
+
+func TestACommitterThatWasFrozenDeletesNoLaterFile(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.cfg.OrphanAge, w.cfg.MaintainEvery = time.Hour, 100*time.Hour
+		w.src.Settings.Maintenance = true
+		w.logs[0].Produce(0, "a=0")
+		w.start()
+		// The idle committer's next request loads the table for the removal of orphans.
+		thawed, thaw := context.WithCancel(w.Context())
+		defer thaw()
+		w.set(func() {
+			w.onCatalog = func(_ *format.Commit, call tableCall) (*format.Table, error) {
+				w.set(func() { w.onCatalog = nil })
+				table, err := call()
+				<-thawed.Done()
+				return table, err
 			}
 		})
-	}
+		w.pass(w.cfg.OrphanAge / 2)
+		w.logs[0].Produce(0, "a=1")
+		w.start()
+		w.pass(2 * w.cfg.OrphanAge)
+		thaw()
+		w.pass(interval)
+		w.expectRows("0/0 a=0", "0/1 a=1")
+	})
 }
 
 func TestFailingMaintenanceStopsNoCommit(t *testing.T) {

@@ -18,12 +18,9 @@ type Config struct {
 	Cluster Cluster
 	Catalog format.Catalog
 	Open    func(location string) (format.Files, error)
-	// SharesLocation reports whether another table of the cluster has the same location. It is nil if the catalog gives
-	// each table a location that no other has ever had.
-	SharesLocation func(*format.Metadata) bool
-	Budget         *convert.Budget
-	Now            func() time.Time
-	Logger         hclog.Logger
+	Budget  *convert.Budget
+	Now     func() time.Time
+	Logger  hclog.Logger
 	// OrphanAge is the age at which a file that no snapshot has is deleted. 0: one day.
 	OrphanAge time.Duration
 	// MaintainEvery is the least time between two attempts to merge files. 0: ten minutes.

@@ -24,14 +24,12 @@ func (c *committer) gather(ctx context.Context) error {
 		return err
 	}
 	p := c.newPending()
-	if err := c.excludeEarlierFiles(ctx, &p.to); err != nil {
-		return err
-	}
 	deadline := time.Now().Add(c.workMax())
 	wanted := allPartitions(len(p.to.Positions))
 	for {
 		m := c.table.Metadata
-		req := convert.Request{Location: m.Location, Schema: m.Schema(), Spec: m.Spec(), Refused: c.refusedFor(m)}
+		req := convert.Request{TableUUID: m.UUID, Location: m.Location, Schema: m.Schema(), Spec: m.Spec(),
+			Refused: c.refusedFor(m)}
 		answers, leaderless := c.ask(ctx, req, p.to.Positions, wanted)
 		p.incomplete = cmp.Or(p.incomplete, leaderless)
 		w, err := p.acceptAll(answers)

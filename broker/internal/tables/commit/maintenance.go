@@ -44,7 +44,8 @@ func (c *committer) maintain(ctx context.Context) {
 	}
 	switch {
 	case !now.Before(c.orphansAt):
-		if c.runTask(ctx, "removing orphan files", &c.orphanProblem, c.removeOrphans) {
+		task := func(ctx context.Context, cfg maintain.Config) error { return c.removeOrphans(ctx, cfg, now) }
+		if c.runTask(ctx, "removing orphan files", &c.orphanProblem, task) {
 			c.orphansAt = c.nextOrphanTime(c.Now())
 		}
 	case c.expiryDue(now):
@@ -95,7 +96,7 @@ func (c *committer) runTask(ctx context.Context, name string, outcome *problem,
 		defer worker.Release()
 		limited, cancel := context.WithTimeout(ctx, maintenanceMax)
 		defer cancel()
-		cfg := maintain.Config{Files: worker.Files(c.files), FilesAfterMs: c.progress.FilesAfterMs, Now: c.Now,
+		cfg := maintain.Config{Files: worker.Files(c.files), Now: c.Now,
 			MemoryBytes: worker.MemoryBytes(), FileBytes: worker.FileBytes(), Pace: worker.Pace}
 		err = c.Panics.Call(panics.Background, c.src.Topic, func() error { return task(limited, cfg) })
 	}
@@ -115,34 +116,10 @@ func (c *committer) runTask(ctx context.Context, name string, outcome *problem,
 	return true
 }
 
-// excludeEarlierFiles makes a table's first commit say which files its location has had before.
-func (c *committer) excludeEarlierFiles(ctx context.Context, first *progress) error {
-	if c.SharesLocation == nil || first.CommittedMs != 0 {
-		return nil
-	}
-	if c.filesAfterMs == nil {
-		ctx, cancel := context.WithTimeout(ctx, maintenanceMax)
-		defer cancel()
-		newest, err := maintain.NewestFileMs(ctx, c.files)
-		if err != nil {
-			return failed("looking for the files of earlier tables", err)
-		}
-		c.filesAfterMs = &newest
-	}
-	first.FilesAfterMs = *c.filesAfterMs
-	return nil
-}
-
-var errShared = errors.New("the catalog has given another table the same location, so no file is removed")
-
-func (c *committer) removeOrphans(ctx context.Context, cfg maintain.Config) error {
-	switch {
-	case c.SharesLocation == nil:
-	case c.progress.CommittedMs == 0: // Any file may be an earlier table's.
-		return nil
-	case c.SharesLocation(c.table.Metadata):
-		return errShared
-	}
+// removeOrphans judges the age of files at a time before c.table was loaded. If the process has been frozen since then,
+// another committer's files are old by the clock, and missing from c.table.
+func (c *committer) removeOrphans(ctx context.Context, cfg maintain.Config, beforeLoad time.Time) error {
+	cfg.Now = func() time.Time { return beforeLoad }
 	deleted, err := maintain.RemoveOrphans(ctx, cfg, c.table, c.OrphanAge)
 	c.Logger.Debug("removed orphan files", "topic", c.src.Topic, "files", deleted)
 	return err

@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/internal/tables/convert"
-	"github.com/flotilla-log/flotilla/broker/internal/tables/format"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -40,14 +39,6 @@ type progress struct {
 	Missed      int64  `json:"missed,omitempty"`
 	LastError   string `json:"last_error,omitempty"`
 	CommittedMs int64  `json:"committed_ms,omitempty"`
-	// FilesAfterMs is that of maintain.Config. The first commit sets it, together with CommittedMs.
-	FilesAfterMs int64 `json:"files_after_ms,omitempty"`
-}
-
-// FilesAfterMs returns the argument of maintain.PurgeOwn. It is unknown until the table's first commit.
-func FilesAfterMs(m *format.Metadata) (_ int64, known bool) {
-	p, err := parseProgress(m.Properties[ProgressProperty])
-	return p.FilesAfterMs, err == nil && p.CommittedMs != 0
 }
 
 // position is stored as [next], or as [next, next - last offset, epoch, digest].

@@ -40,6 +40,9 @@ type Request struct {
 	Schema   *iceberg.Schema       `json:"schema"`
 	Spec     iceberg.PartitionSpec `json:"spec"`
 
+	// TableUUID gives the files their format.FileTag.
+	TableUUID string `json:"table_uuid"`
+
 	// Refused lists types for which the table cannot evolve. Their records become error rows.
 	Refused []Refusal `json:"refused,omitempty"`
 

@@ -167,7 +167,8 @@ func (c *call) convert(ctx context.Context) error {
 		return err
 	}
 	c.writer, err = datafile.NewWriter(datafile.Config{Files: c.worker.Files(files), Schema: c.req.Schema,
-		Spec: c.req.Spec, MemoryBytes: c.worker.MemoryBytes(), FileBytes: c.worker.FileBytes()})
+		Spec: c.req.Spec, MemoryBytes: c.worker.MemoryBytes(), FileBytes: c.worker.FileBytes(),
+		TableUUID: c.req.TableUUID})
 	if err != nil {
 		return err
 	}

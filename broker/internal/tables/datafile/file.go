@@ -72,7 +72,8 @@ func (f *file) upload(ctx context.Context, cfg *Config, partition map[int][]byte
 	data := f.data.join()
 	f.writer, f.data = nil, buffer{}
 	out := format.DataFile{
-		URI: format.NewURI(cfg.Files.Location(), "data", ".parquet"), Rows: f.rows, Bytes: int64(len(data)),
+		URI:  format.TagOf(cfg.TableUUID).NewURI(cfg.Files.Location(), "data", ".parquet"),
+		Rows: f.rows, Bytes: int64(len(data)),
 		SpecID: cfg.Spec.ID(), Partition: partition,
 		ValueCounts: map[int]int64{}, NullCounts: map[int]int64{}, NaNCounts: map[int]int64{},
 		LowerBounds: map[int][]byte{}, UpperBounds: map[int][]byte{},

@@ -41,6 +41,8 @@ type Config struct {
 	// and 32 MiB. MemoryBytes is raised to about 5 MiB plus 23 KiB for each primitive column if it is less. A file
 	// stays below half of it. A row that is larger than a row group comes on top, in several copies.
 	MemoryBytes, FileBytes int64
+	// TableUUID gives the files their format.FileTag.
+	TableUUID string
 }
 
 // Writer writes rows to Parquet files, by partition. It is not safe for concurrent use.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
@@ -96,5 +97,21 @@ func TestOwnNames(t *testing.T) {
 	seaweedFS := regexp.MustCompile(`/metadata/[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\.avro$`)
 	if uri := NewURI("s3://b/t", "metadata", ".avro"); !seaweedFS.MatchString(uri) {
 		t.Errorf("a table bucket would refuse %s", uri)
+	}
+}
+
+func TestTheStoredFormatOfATag(t *testing.T) {
+	const (
+		uuid   = "c1b01c5d-56e0-4b13-8223-7b68cce42995"
+		stored = "s3://b/t/data/flotilla-f107111a-c296-8087-a49d-0123456789ab.parquet"
+	)
+	tag, other := TagOf(uuid), TagOf(NewUUID())
+	for _, uri := range []string{stored, tag.NewURI("s3://b/t", "metadata", ".avro")} {
+		if !tag.Marks(uri) || !TagOf(strings.ToUpper(uuid)).Marks(uri) || other.Marks(uri) || !IsOwn(uri) {
+			t.Errorf("%s does not belong to exactly the table %s", uri, uuid)
+		}
+	}
+	if tag.Marks(stored+"/x") || (FileTag{}).Marks(stored) {
+		t.Error("a folder has the tag, or the zero tag marks a file")
 	}
 }

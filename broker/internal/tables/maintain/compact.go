@@ -143,7 +143,7 @@ func (c *compaction) merge(ctx context.Context, b batch) ([]format.DataFile, err
 			format.DataFile{URI: f.uri, Rows: f.rows, Bytes: f.bytes, SpecID: spec.ID(), Partition: values})
 	}
 	cfg := datafile.Config{
-		Files: c.cfg.Files, Schema: c.m.Schema(), Spec: spec,
+		Files: c.cfg.Files, Schema: c.m.Schema(), Spec: spec, TableUUID: c.m.UUID,
 		MemoryBytes: c.cfg.MemoryBytes, FileBytes: c.cfg.FileBytes,
 	}
 	outputs, err := datafile.Merge(ctx, cfg, inputs, c.cfg.pace)

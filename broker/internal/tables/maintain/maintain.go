@@ -4,7 +4,8 @@
 // The three steps depend on each other. Compact leaves the files that it has merged to older snapshots, Expire removes
 // those snapshots, and only RemoveOrphans deletes files. So a commit with an unknown outcome loses nothing.
 //
-// Other programs may write to the same table. Their data files and manifests are neither rewritten nor deleted.
+// Other programs may write to the same table. Their data files and manifests are neither rewritten nor deleted. Other
+// tables may have the same location, so only files with the table's format.FileTag are deleted.
 package maintain
 
 import (
@@ -17,9 +18,7 @@ import (
 // Config has what the maintenance of one table needs.
 type Config struct {
 	Files format.Files
-	// FilesAfterMs is the time up to which the files at the location are an earlier table's. See NewestFileMs.
-	FilesAfterMs int64
-	Now          func() time.Time
+	Now   func() time.Time
 	// MemoryBytes and FileBytes are those of datafile.Config.
 	MemoryBytes, FileBytes int64
 	// Pace, if it is not nil, is called after each piece of work, and may block.

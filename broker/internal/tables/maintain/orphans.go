@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"strings"
 	"time"
 
 	"github.com/apache/iceberg-go"
@@ -21,13 +20,14 @@ const filterBytesPerFile = 20
 // RemoveOrphans deletes the files that Flotilla has written for t, that t does not refer to, and that are older than
 // age. It deletes nothing unless it can read the manifests of all snapshots.
 //
-// t must be current, and age must exceed the time from the upload of a file to its commit.
+// t must have been loaded after the time that cfg.Now returns, and age must exceed the time from the upload of a file
+// to its commit.
 func RemoveOrphans(ctx context.Context, cfg Config, t *format.Table, age time.Duration) (deleted int, _ error) {
 	cutoff := cfg.Now().Add(-age)
-	direct := namesInMetadata(t)
+	direct, tag := namesInMetadata(t), format.TagOf(t.Metadata.UUID)
 	isCandidate := func(f format.FileInfo) bool {
 		old := !f.Modified.IsZero() && f.Modified.Before(cutoff)
-		return old && cfg.isTables(f) && !direct[nameOf(f.URI)]
+		return old && tag.Marks(f.URI) && !direct[nameOf(f.URI)]
 	}
 	var files, candidates int64
 	for f, err := range cfg.Files.List(ctx) {
@@ -47,29 +47,6 @@ func RemoveOrphans(ctx context.Context, cfg Config, t *format.Table, age time.Du
 		return 0, fmt.Errorf("no orphans are removed while a snapshot is unreadable: %w", err)
 	}
 	return deleteEach(ctx, cfg, func(f format.FileInfo) bool { return isCandidate(f) && !used.MayHave(nameOf(f.URI)) })
-}
-
-// isTables reports whether Flotilla has written a file for this table. A catalog may put another table below the
-// location, and may reuse the location of a table that was renamed or dropped with its files kept.
-func (c Config) isTables(f format.FileInfo) bool {
-	below, err := format.Relative(c.Files.Location(), f.URI)
-	direct := err == nil && strings.Count(below, "/") == 1
-	return direct && format.IsOwn(f.URI) && f.Modified.UnixMilli() > c.FilesAfterMs
-}
-
-// NewestFileMs returns the time of the newest data file or manifest that Flotilla has written at a location, or 0.
-// Before a table's first commit, that is its Config.FilesAfterMs. It is the store's time, so no other clock matters.
-func NewestFileMs(ctx context.Context, files format.Files) (int64, error) {
-	cfg := Config{Files: files}
-	for f, err := range files.List(ctx) {
-		if err != nil {
-			return 0, fmt.Errorf("list the files of %s: %w", files.Location(), err)
-		}
-		if cfg.isTables(f) && !strings.HasSuffix(f.URI, ".json") {
-			cfg.FilesAfterMs = f.Modified.UnixMilli()
-		}
-	}
-	return cfg.FilesAfterMs, nil
 }
 
 // nameOf returns the part of a URI that is compared. Programs spell one location in several ways, such as s3:// and
@@ -119,9 +96,9 @@ func addNamesInSnapshots(ctx context.Context, cfg Config, m *format.Metadata, us
 }
 
 // PurgeOwn deletes the files that Flotilla has written for a dropped table whose location may have other tables' files.
-func PurgeOwn(ctx context.Context, files format.Files, filesAfterMs int64) error {
-	cfg := Config{Files: files, FilesAfterMs: filesAfterMs}
-	_, err := deleteEach(ctx, cfg, cfg.isTables)
+func PurgeOwn(ctx context.Context, files format.Files, tableUUID string) error {
+	tag := format.TagOf(tableUUID)
+	_, err := deleteEach(ctx, Config{Files: files}, func(f format.FileInfo) bool { return tag.Marks(f.URI) })
 	return err
 }
 

@@ -2,9 +2,10 @@ package maintain
 
 import (
 	"errors"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/apache/iceberg-go"
@@ -73,30 +74,41 @@ func TestOtherSpellingsKeepAFile(t *testing.T) {
 }
 
 func TestOtherTablesKeepTheirFiles(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		tb := newTable(t, "")
-		create := func(uri string) string {
-			must(0, tb.fs.Create(t.Context(), uri, []byte("x")))
-			return uri
-		}
-		location := tb.fs.Location()
-		earlier := create(format.NewURI(location, "data", ".parquet"))
-		tb.cfg.FilesAfterMs = must(NewestFileMs(t.Context(), tb.fs))
-		<-time.After(time.Millisecond)
-		nested := create(format.NewURI(location+"/inner", "data", ".parquet"))
-		foreign := create(location + "/data/00000-0.parquet")
-		live, orphan := tb.append(1)[0].URI, tb.write(1)[0].URI
-		check := func(liveStays bool) {
-			t.Helper()
-			stored := tb.stored()
-			othersStay := stored[earlier] && stored[nested] && stored[foreign]
-			if !othersStay || stored[orphan] || stored[live] != liveStays {
-				t.Errorf("these remain: %v", stored)
-			}
-		}
-		tb.removeOrphans()
-		check(true)
-		must(0, PurgeOwn(t.Context(), tb.fs, tb.cfg.FilesAfterMs))
-		check(false)
-	})
+	tb := newTable(t, "")
+	location, other := tb.fs.Location(), format.TagOf(format.NewUUID())
+	live, orphan := tb.append(1)[0].URI, tb.write(1)[0].URI
+	others := []string{
+		other.NewURI(location, "data", ".parquet"),
+		other.NewURI(location, "metadata", ".avro"),
+		other.NewURI(location+"/inner", "data", ".parquet"),
+		location + "/data/00000-0.parquet",
+	}
+	for _, uri := range others {
+		must(0, tb.fs.Create(t.Context(), uri, []byte("x")))
+	}
+	if n, stored := tb.removeOrphans(), tb.stored(); n != 1 || stored[orphan] || !stored[live] {
+		t.Errorf("%d files were deleted, and these remain: %v", n, stored)
+	}
+	must(0, PurgeOwn(t.Context(), tb.fs, tb.Metadata.UUID))
+	if got := slices.Sorted(maps.Keys(tb.stored())); !slices.Equal(got, slices.Sorted(slices.Values(others))) {
+		t.Errorf("after a purge, the store has %v, want %v", got, others)
+	}
+}
+
+func TestAFileWithoutTheTagIsMergedAndStays(t *testing.T) {
+	tb := newTable(t, "")
+	files := tb.write(1)
+	data := must(format.ReadFile(t.Context(), tb.fs, files[0].URI, files[0].Bytes))
+	files[0].URI = format.NewURI(tb.fs.Location(), "data", ".parquet")
+	must(0, tb.fs.Create(t.Context(), files[0].URI, data))
+	tb.add(files)
+	tagged := tb.append(1)[0].URI
+	tb.now = tb.now.Add(quietAfter)
+	tb.compact()
+	tb.expire(-time.Second)
+	tb.removeOrphans()
+	tb.check()
+	if stored := tb.stored(); len(tb.dataFiles()) != 1 || !stored[files[0].URI] || stored[tagged] {
+		t.Errorf("the table has %+v, and the store has %v", tb.dataFiles(), stored)
+	}
 }

@@ -123,6 +123,7 @@ func (tb *table) partitionBy(by string) {
 func (tb *table) write(n int) []format.DataFile {
 	w := must(datafile.NewWriter(datafile.Config{
 		Files: tb.fs, Schema: tb.Metadata.Schema(), Spec: tb.Metadata.Spec(), MemoryBytes: 8 << 20, FileBytes: 4 << 20,
+		TableUUID: tb.Metadata.UUID,
 	}))
 	binding := must(w.Bind(tb.row))
 	for offset := tb.rows; offset < tb.rows+int64(n); offset++ {

@@ -64,11 +64,11 @@ func (w *manifestWriter) full() bool {
 	return w.entries >= ManifestEntries || w.buf.Len()-w.headerBytes >= ManifestBytes
 }
 
-func (w *manifestWriter) upload(ctx context.Context, fs format.Files) (iceberg.ManifestFile, error) {
+func (w *manifestWriter) upload(ctx context.Context, fs format.Files, tag format.FileTag) (iceberg.ManifestFile, error) {
 	if err := w.avro.Close(); err != nil {
 		return nil, fmt.Errorf("encode a manifest: %w", err)
 	}
-	uri := format.NewURI(fs.Location(), "metadata", ".avro")
+	uri := tag.NewURI(fs.Location(), "metadata", ".avro")
 	manifest, err := w.avro.ToManifestFile(uri, int64(w.buf.Len()))
 	if err != nil {
 		return nil, fmt.Errorf("encode a manifest: %w", err)

@@ -132,7 +132,7 @@ func (c *Child) write(ctx context.Context, e Entry) error {
 }
 
 func (c *Child) upload(ctx context.Context, s stream) error {
-	manifest, err := c.open[s].upload(ctx, c.fs)
+	manifest, err := c.open[s].upload(ctx, c.fs, format.TagOf(c.m.UUID))
 	if err != nil {
 		return err
 	}
@@ -162,7 +162,7 @@ func (c *Child) Finish(ctx context.Context, operation string, now time.Time) (fo
 		ID:             c.id,
 		SequenceNumber: c.m.LastSequenceNumber + 1,
 		TimestampMs:    now.UnixMilli(),
-		ManifestList:   format.NewURI(c.fs.Location(), "metadata", ".avro"),
+		ManifestList:   format.TagOf(c.m.UUID).NewURI(c.fs.Location(), "metadata", ".avro"),
 		Summary:        c.summary(ctx, operation, list),
 		SchemaID:       &schemaID,
 	}

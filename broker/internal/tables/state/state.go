@@ -108,8 +108,6 @@ type Removal struct {
 	External bool `json:"external,omitempty"`
 	// Name is Table.Name.
 	Name string `json:"name,omitempty"`
-	// FilesAfterMs is set with the Location of an external table. Files up to that time are not the table's.
-	FilesAfterMs int64 `json:"files_after_ms,omitempty"`
 	// Owner, and TableUUID unless it is empty, identify an external table.
 	Owner     Owner  `json:"owner,omitzero"`
 	TableUUID string `json:"table_uuid,omitempty"`

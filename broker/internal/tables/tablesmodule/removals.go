@@ -11,7 +11,6 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
-	"github.com/flotilla-log/flotilla/broker/internal/tables/commit"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/convert"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/format"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/maintain"
@@ -183,9 +182,7 @@ func (r *remover) removeExternal(ctx context.Context, e *catalog.Entry[state.Rem
 		r.log.Warn("the catalog keeps the table of a dropped name, because it is not this topic's", "topic", of.Topic)
 		return nil
 	default:
-		after, known := commit.FilesAfterMs(t.Metadata)
-		of.Location, of.TableUUID, of.FilesAfterMs = t.Metadata.Location, t.Metadata.UUID, after
-		of.KeepFiles = of.KeepFiles || !known
+		of.Location, of.TableUUID = t.Metadata.Location, t.Metadata.UUID
 		if err := r.store(ctx, e); err != nil {
 			return err
 		}
@@ -196,10 +193,6 @@ func (r *remover) removeExternal(ctx context.Context, e *catalog.Entry[state.Rem
 	if of.KeepFiles || of.Location == "" {
 		return nil
 	}
-	if r.known.Load().sharesLocation(of.TableUUID, of.Location) {
-		r.log.Warn("the files of a dropped table stay, because another table has its location", "topic", of.Topic)
-		return nil
-	}
 	files, err := r.files.openExternal(of.ClusterID, of.Location)
 	if errors.Is(err, format.ErrOutside) {
 		r.log.Warn("the files of a dropped table stay", "topic", of.Topic, "error", err)
@@ -208,17 +201,22 @@ func (r *remover) removeExternal(ctx context.Context, e *catalog.Entry[state.Rem
 	if err != nil {
 		return err
 	}
-	confirm := func(ctx context.Context) error { return cmp.Or(r.confirm(ctx, e), confirmAbsent(ctx, entry)) }
-	return maintain.PurgeOwn(ctx, confirmedFiles{files, confirm}, of.FilesAfterMs)
+	confirm := func(ctx context.Context) error {
+		return cmp.Or(r.confirm(ctx, e), confirmAbsent(ctx, entry, of.TableUUID))
+	}
+	return maintain.PurgeOwn(ctx, confirmedFiles{files, confirm}, of.TableUUID)
 }
 
-// confirmAbsent fails if another topic or cluster has begun a table of the dropped name.
-func confirmAbsent(ctx context.Context, entry format.Catalog) error {
-	_, err := entry.Load(ctx)
-	if errors.Is(err, format.ErrNoTable) {
+// confirmAbsent fails if the catalog has the dropped table again. Another table of its name has other files.
+func confirmAbsent(ctx context.Context, entry format.Catalog, tableUUID string) error {
+	t, err := entry.Load(ctx)
+	switch {
+	case errors.Is(err, format.ErrNoTable):
 		return nil
+	case err == nil && t.Metadata.UUID == tableUUID:
+		return errors.New("the catalog has the dropped table again")
 	}
-	return cmp.Or(err, errors.New("the catalog has a table of the dropped name again"))
+	return err
 }
 
 // store writes a removal unless another controller has done so, and updates its version.
@@ -237,8 +235,8 @@ func (r *remover) confirm(ctx context.Context, e *catalog.Entry[state.Removal]) 
 	return err
 }
 
-// confirmedFiles lists only files that existed before a successful call of confirm. A catalog may give the next table
-// the same location, and confirm fails once that table may exist.
+// confirmedFiles lists only files that existed before a successful call of confirm. Another program may register a
+// dropped table again, and confirm then fails.
 type confirmedFiles struct {
 	format.Files
 	confirm func(context.Context) error

@@ -53,7 +53,6 @@ func (s *session) config(v *view) commit.Config {
 		entry := &externalTable{Catalog: m.externalEntry(s.name, v.table.Name), session: s}
 		entry.suspectName.Store(!v.table.Exists() && !portableName.MatchString(externalName(s.name, v.table.Name)))
 		cfg.Catalog = entry
-		cfg.SharesLocation = func(t *format.Metadata) bool { return m.known.Load().sharesLocation(t.UUID, t.Location) }
 	} else {
 		cfg.Catalog = builtin.New(builtin.Config{Pointer: s, Parent: v.parent, Open: cfg.Open, Now: m.host.Now})
 	}

@@ -64,8 +64,7 @@ func isBelow(parent, uri string) bool {
 	return err == nil
 }
 
-// sharesLocation reports whether an external table with another UUID has a location. Nothing tells the files of such
-// tables apart.
+// sharesLocation reports whether an external table with another UUID has a location.
 func (s *snapshot) sharesLocation(tableUUID, location string) bool {
 	spelling := func(uri string) string { return format.Canonical(strings.TrimRight(uri, "/")) }
 	for _, e := range s.entries {
