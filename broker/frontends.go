@@ -36,7 +36,7 @@ func (b *Broker) serve(context.Context) error {
 			Name: p.Name, Access: b.access(p.Name), Logins: b.loginsOfClients(), Gate: b.gate, Panics: b.panics,
 			Logger: b.log.Named(p.Name), OnRequest: b.metrics.Requests(p.Name), Plan: b.plan(),
 			Memory: memory, Unauthenticated: unauthenticated, Proxies: b.cfg.TrustedProxies, Protect: b.protection(l),
-			ConnectTenant: b.tenantLimits.Connect, Refused: b.audit.Refused,
+			ConnectTenant: b.tenantLimits.Connect, Refused: b.audit.Refused, RefusedConnection: b.audit.RefusedConnection,
 		})
 		flags, err := b.cfg.flagsOf(p)
 		if err == nil {

@@ -24,12 +24,27 @@ func (l *Log) Refused(who api.Caller, op api.Operation, t api.ResourceType, name
 	if l == nil {
 		return
 	}
-	l.addRefusal(who, op.String(), ops.On(t.String(), name))
+	l.addRefusal(who, op.String(), ops.On(t.String(), name), nil)
 }
 
-func (l *Log) addRefusal(who api.Caller, action string, on []string) {
+// RefusedConnection logs that a listener has refused a client. who has no principal if the client has not logged in.
+func (l *Log) RefusedConnection(who api.Caller, on []string, why error) {
+	l.addRefusal(who, ops.ConnectAction, on, why)
+}
+
+// addRefusal takes a nil why if the action and the resource name the permission that is missing.
+func (l *Log) addRefusal(who api.Caller, action string, on []string, why error) {
 	e := by(Refusal, who)
 	e.Action, e.Outcome, e.On = action, "REFUSED", on
+	if who.Principal == (api.Principal{}) {
+		e.Principal = ""
+	}
+	if why != nil {
+		e.Details = map[string]any{"error": ops.Clip(why.Error())}
+		if !ops.IsRefusal(why) {
+			e.Outcome = outcome(why)
+		}
+	}
 	l.add(e)
 }
 
@@ -55,7 +70,7 @@ func (w watcher) After(c *ops.Call) {
 		return
 	}
 	if described.Refused != "" {
-		w.log.addRefusal(*c.Caller(), described.Refused, described.On)
+		w.log.addRefusal(*c.Caller(), described.Refused, described.On, described.Err)
 		return
 	}
 	err := cmp.Or(described.Err, c.FirstError())

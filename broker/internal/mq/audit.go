@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
@@ -104,6 +105,14 @@ func auditPolicy(c *ops.Call) ops.Event {
 	return audited(c, kind, p.Name, func() ops.Details {
 		return ops.Details{"delete": p.Delete, "pattern": ops.Clip(p.Pattern), "definition": tableText(p.Definition)}
 	})
+}
+
+func auditOpen(c *ops.Call) ops.Event {
+	err := c.Err
+	if RefusalOf(err) == Full { // its own name speaks of a queue
+		err = api.Errorf(api.CodeThrottled, "%v", err)
+	}
+	return ops.ConnectionEvent(err, ops.On("vhost", c.Arg.(*ConnectionRequest).VHost))
 }
 
 func auditClose(c *ops.Call) ops.Event {

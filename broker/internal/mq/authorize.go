@@ -242,13 +242,13 @@ func authorizeDeleteExchange(g ops.Guard) error {
 	return requireAccess(g.Permissions, exchangeAccess(api.OpDelete, g.Arg.(*DeleteExchange).Name))
 }
 
+// authorizeConnection leaves the audit event to auditOpen, because no single ACL is missing.
 func authorizeConnection(g ops.Guard) error {
 	vhost := g.Arg.(*ConnectionRequest).VHost
 	if tenancy.Of(vhost) != g.Tenant() {
 		return Refuse(NotFound, "vhost %s not found", vhost)
 	}
 	if !g.Rules().MayConnect(g.Who, vhost) {
-		g.Refused(*g.Who, api.OpDescribe, api.ResourceTopic, Name{VHost: vhost}.Topic()+"*")
 		return api.Errorf(api.CodeTopicNotAuthorized, "access to vhost '%s' refused for user '%s': it has no permission "+
 			"and no ACL there", vhost, g.Who.Principal.Name)
 	}

@@ -12,7 +12,7 @@ import (
 // Connections.
 var (
 	OpOpenConnection = ops.Declare(Topology.OpenConnection, &ops.Op{Name: "OpenConnection",
-		Check: ops.Public, Authorize: authorizeConnection, Tenant: ops.InArg})
+		Check: ops.Public, Authorize: authorizeConnection, Tenant: ops.InArg, Audit: auditOpen})
 	OpListConnections = ops.Declare(Topology.ListConnections, &ops.Op{Name: "ListConnections",
 		Resource: api.ResourceCluster, Permission: api.OpDescribe, Check: ops.Filter, Hide: hideConnections,
 		Tenant: ops.InArg | ops.InResult, TranslateResult: func(c *ops.Call, t *tenancy.Translator) {

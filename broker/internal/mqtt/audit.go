@@ -1,16 +1,24 @@
 package mqtt
 
 import (
+	"errors"
+
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
-// auditConnect logs only a refused takeover. No ACL names a session, so the authorizer does not see that refusal.
+// auditConnect logs a refused session. No ACL names a session, so the authorizer does not record these refusals.
 func auditConnect(c *ops.Call) ops.Event {
-	if c.Err != error(ErrNotOwner) { // errors.Is would match every error with its code
-		return ops.Event{Omit: true}
+	err := c.Err
+	if errors.Is(err, ErrLimit) { // it has no code
+		err = api.Errorf(api.CodeThrottled, "%v", err)
 	}
-	return ops.Event{Refused: "take-over", On: onSessions(c, c.Arg.(*ConnectRequest).ClientID)}
+	e := ops.ConnectionEvent(err, onSessions(c, c.Arg.(*ConnectRequest).ClientID))
+	if c.Err == error(ErrNotOwner) { // errors.Is would match every error with its code
+		e.Refused = "take-over"
+	}
+	return e
 }
 
 func auditDelete(c *ops.Call) ops.Event {

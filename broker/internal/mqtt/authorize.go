@@ -34,7 +34,11 @@ func authorizePublish(g ops.Guard) error {
 func authorizeListRetained(g ops.Guard) error {
 	d := device{acls: ops.Permissions{Authority: g.Authority, Who: new(*g.Who)}}
 	g.Arg.(*RetainedRequest).Permissions = d
-	return d.admit()
+	err := d.admit()
+	if err != nil {
+		g.Refused(*g.Who, api.OpRead, api.ResourceMQTTTopic, g.Tenant().Qualify("*"))
+	}
+	return err
 }
 
 // authorizeDeleteRetained asks for the permission that a client needs to publish to the topic.
@@ -58,14 +62,14 @@ func (d device) Bind(named func() bool) (Permissions, error) {
 	return d, d.admit()
 }
 
-// admit refuses a client that may use no topic. Flotilla topics count if NamedPrefix names them.
+// admit refuses a client that may use no topic. Flotilla topics count if NamedPrefix names them. It records no
+// refusal.
 func (d device) admit() error {
 	rules, who := d.acls.Rules(), d.acls.Who
 	onTopics := func(op api.Operation) bool { return d.namesTopics() && rules.AllowsSome(who, op, api.ResourceTopic) }
 	if rules.AllowsSomeFilter(who) || onTopics(api.OpRead) || onTopics(api.OpWrite) {
 		return nil
 	}
-	d.acls.Refused(*who, api.OpRead, api.ResourceMQTTTopic, d.acls.Tenant().Qualify("*"))
 	return api.Errorf(api.CodeTopicNotAuthorized, "%s may not use any MQTT topic", who.Principal)
 }
 

@@ -24,7 +24,23 @@ type Event struct {
 	// Omit leaves the call out of the log.
 	Omit bool
 	// Refused, unless it is empty, makes the event a refusal of this action. It is for refusals that no ACL decides.
+	// Err is then the reason.
 	Refused string
+}
+
+// ConnectAction is the action of an audit event about a refused connection.
+const ConnectAction = "connect"
+
+// ConnectionEvent describes a call that opens a connection or a session. Only a refusal is logged: a failure of the
+// cluster is none, and neither is a client that gives up.
+func ConnectionEvent(err error, on []string) Event {
+	code := api.CodeOf(err)
+	unavailable := code.Retriable() && code != api.CodeThrottled
+	unclassified := code == api.CodeInternal && OwnOutcome(err) == ""
+	if err == nil || unavailable || unclassified {
+		return Event{Omit: true}
+	}
+	return Event{Refused: ConnectAction, On: on, Err: err}
 }
 
 // Details are what a call asked for, by name. They must hold no secret.

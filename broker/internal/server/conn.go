@@ -28,6 +28,7 @@ type Conns struct {
 	unauthenticated *preauth.Limiter
 	byAddr          sync.Map // net.Addr -> *Conn
 	connectTenant   func(tenancy.Key) (release func(), err error)
+	refused         func(who api.Caller, on []string, why error) // may be nil
 	recent          recentClients
 }
 

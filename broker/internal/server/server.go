@@ -34,6 +34,8 @@ type Config struct {
 	OnRequest func(name string, took time.Duration)
 	// Refused writes a refusal that the listener itself has decided to the audit log. It may be nil.
 	Refused func(who api.Caller, op api.Operation, t api.ResourceType, name string)
+	// RefusedConnection writes the refusal of a whole connection to the audit log. It may be nil. See ReportRefusal.
+	RefusedConnection func(who api.Caller, on []string, why error)
 
 	// Memory and Unauthenticated are shared by all servers of a broker.
 	Memory          *Budget
@@ -114,7 +116,7 @@ func NewServer(cfg Config) *Server {
 		Transport:  Transport{Drain: func() {}, Close: func() {}},
 		SetServing: func(bool) {},
 	}
-	s.Conns.connectTenant = cfg.ConnectTenant
+	s.Conns.connectTenant, s.Conns.refused = cfg.ConnectTenant, cfg.RefusedConnection
 	if s.Limited() {
 		s.Conns.limited, s.Deliveries = true, &Deliveries{budget: NewBudget(cfg.Plan.Deliveries)}
 	}

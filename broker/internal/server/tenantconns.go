@@ -59,6 +59,7 @@ func (c *Conn) admit(who api.Principal, limited tenancy.Key) error {
 		err = c.countForUser(who)
 	}
 	if err != nil {
+		c.reportRefusal(who, nil, err)
 		if first {
 			c.closeSoon()
 		}
@@ -81,6 +82,7 @@ func (c *Conn) countCertificate(owner api.Principal) {
 		return
 	}
 	if err := c.countForUser(owner); err != nil {
+		c.reportRefusal(owner, nil, err)
 		c.closeSoon() // a request in the meantime gets the error from AdmitTenant
 	}
 }

@@ -38,12 +38,14 @@ func credentials(mechanism string, response []byte) (user, password string, ok b
 func (c *conn) logIn(session api.Session, response []byte) (err error) {
 	refused := accessRefused.errorf("Login was refused using authentication mechanism %s", c.mechanism)
 	if !slices.Contains(mechanisms(session), c.mechanism) {
+		server.ReportNoLogin(c.nc.Conn, "the client has chosen a SASL mechanism that was not offered")
 		return refused
 	}
 	c.user, c.encrypted = tenancy.LoginName(session.Principal.Name), session.Principal != api.Anonymous
 	if c.mechanism == "PLAIN" || c.mechanism == "AMQPLAIN" {
 		user, password, ok := credentials(c.mechanism, response)
 		if !ok {
+			server.ReportNoLogin(c.nc.Conn, "the SASL response is invalid")
 			return refused
 		}
 		if c.user = user; session.Principal != api.Anonymous {

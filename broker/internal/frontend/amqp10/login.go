@@ -41,6 +41,7 @@ func (c *conn) logIn(header string) error {
 	}
 	if transport == (api.Principal{}) {
 		c.model.Write([]byte(codec.SASLHeader)) // tells the client that it must authenticate
+		c.model.ReportNoLogin("the client has not used SASL, and has sent no certificate")
 		return errLoginRefused
 	}
 	c.model.Write([]byte(codec.AMQPHeader))
@@ -75,6 +76,7 @@ func (c *conn) authenticate(offered []codec.Symbol) error {
 	case err != nil:
 		return err
 	case f.Err != nil || !slices.Contains(offered, mechanism):
+		c.model.ReportNoLogin("the client has chosen a SASL mechanism that was not offered")
 		return errLoginRefused
 	case mechanism != "PLAIN":
 		return c.model.LogIn("", "")
@@ -86,6 +88,7 @@ func (c *conn) authenticate(offered []codec.Symbol) error {
 	}
 	user, password, ok := PlainCredentials(response)
 	if !ok {
+		c.model.ReportNoLogin("the SASL response is invalid")
 		return errLoginRefused
 	}
 	return c.model.LogIn(user, password)

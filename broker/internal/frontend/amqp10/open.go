@@ -48,7 +48,9 @@ func (c *conn) open() error {
 	case idle > 0 && idle < idleTimeoutMin:
 		return invalidField.errorf("idle-time-out must be 0 or at least %v", idleTimeoutMin)
 	case named && vhost != mq.DefaultVHost:
-		return notImplemented.errorf("AMQP 1.0 clients can use only the default virtual host")
+		const why = "AMQP 1.0 clients can use only the default virtual host"
+		c.model.ReportRefusal("vhost", vhost, mq.Refuse(mq.NotImplemented, why))
+		return notImplemented.errorf(why)
 	}
 	product := properties.Lookup("product").Text()
 	c.frameMax, c.settlesConsumed = int(min(frameSize, frameMax)), product == "QpidJMS"

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // SaslHandshake, versions 0 and 1. After version 0 the messages of the mechanism come without SaslAuthenticate around
@@ -15,6 +16,7 @@ import (
 func (s *service) saslHandshake(_ context.Context, r *request, req *kmsg.SASLHandshakeRequest) reply {
 	resp := req.ResponseKind().(*kmsg.SASLHandshakeResponse)
 	if req.Version == 0 {
+		server.ReportNoLogin(r.conn.nc, "version 0 of SaslHandshake is not supported")
 		resp.ErrorCode = errUnsupportedVersion
 		return last{resp}
 	}
@@ -22,6 +24,9 @@ func (s *service) saslHandshake(_ context.Context, r *request, req *kmsg.SASLHan
 		resp.SupportedMechanisms = append(resp.SupportedMechanisms, string(m))
 	}
 	l, err := s.front.Logins.Begin(api.Mechanism(req.Mechanism), s.caller.Host)
+	if err != nil {
+		server.ReportNoLogin(r.conn.nc, err.Error())
+	}
 	r.conn.login.under = l
 	resp.ErrorCode = codeOf(err, admin)
 	return resp

@@ -36,6 +36,7 @@ func (c *conn) admits(key int16) error {
 		return nil
 	}
 	if c.session.Principal == (api.Principal{}) {
+		server.ReportNoLogin(c.nc, "the client has not used SASL, and has sent no certificate")
 		return fmt.Errorf("%w: %s from an unauthenticated client", errMalformed, kmsg.NameForKey(key))
 	}
 	if c.session.Over() {

@@ -3,6 +3,7 @@ package mqtt
 import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // authentication is the state of enhanced authentication.
@@ -25,6 +26,7 @@ func (c *conn) logIn(p *packet.Packet) (packet.Properties, error) {
 		session, err = c.server.CheckSecret(c.ctx, c.Host(), l.User, l.Password)
 	case session.Principal == api.Principal{}:
 		err = packet.NotAuthorized.Errorf("a password or a client certificate is required")
+		server.ReportNoLogin(c.nc.Conn, "the client has sent no password and no certificate")
 	}
 	if err == nil {
 		c.identify(session)
@@ -70,6 +72,7 @@ func (c *conn) authenticate(p *packet.Packet) (answer packet.Properties, done bo
 	}
 	if a.exchange == nil {
 		if a.exchange, err = c.server.Logins.Begin(api.Mechanism(a.method), c.Host()); err != nil {
+			server.ReportNoLogin(c.nc.Conn, err.Error())
 			return nil, false, err
 		}
 	}

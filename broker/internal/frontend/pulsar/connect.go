@@ -81,12 +81,14 @@ func (c *conn) logIn(r *wire.Connect) (api.Session, error) {
 	case err != nil, session.Principal == api.Anonymous:
 	case r.OriginalPrincipal != "":
 		err = refuse(wire.AuthenticationError, "a proxy cannot act for another user")
+		server.ReportNoLogin(c.nc, "the client is a proxy that acts for another user")
 	case r.AuthMethod == "basic", r.AuthMethod == "token" && isPair: // a JWT has no colon
 		return logins.Password(c.ctx, host, user, password)
 	case r.AuthMethod == "token":
 		return logins.Token(c.ctx, host, string(r.AuthData))
 	case session.Principal == api.Principal{}:
 		err = refuse(wire.AuthenticationError, "a token, a password or a client certificate is required")
+		server.ReportNoLogin(c.nc, "the client has sent no token, no password and no certificate")
 	}
 	return session, err
 }

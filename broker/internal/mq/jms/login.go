@@ -8,6 +8,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
@@ -79,6 +80,15 @@ func (c *Conn) Authenticated() bool { return c.encrypted }
 // ReportForgedUser tells the audit log that a message was refused because it named another user as its sender.
 func (c *Conn) ReportForgedUser(claimed string) { c.server.ReportForgedUser(c.caller(), claimed) }
 
+// ReportNoLogin tells the audit log that the client has offered no credentials that LogIn could check.
+func (c *Conn) ReportNoLogin(reason string) { server.ReportNoLogin(c.nc.Conn, reason) }
+
+// ReportRefusal tells the audit log that the connection was refused because of a resource that it has named.
+func (c *Conn) ReportRefusal(kind, name string, why error) {
+	who := c.socket.Principal()
+	server.ReportRefusal(c.nc.Conn, who, ops.On(kind, tenancy.Of(who.Name).Qualify(name)), why)
+}
+
 func (c *Conn) caller() api.Caller { return c.socket.Caller(c.clientID) }
 
 func label(s string) string {
@@ -132,6 +142,7 @@ func (c *Conn) register(h Hello, info server.ClientInfo) error {
 	if c.owner = registered.Owner(); c.clientID != "" && !h.Shared {
 		if err = c.claim(claimName("client", c.clientID), markerArguments()); mq.RefusalOf(err) == mq.Locked {
 			err = Errorf(InvalidClientID, "the client ID %q is already connected", c.clientID)
+			c.ReportRefusal("client-id", c.clientID, mq.Refuse(mq.Locked, "the client ID is already connected"))
 		}
 	}
 	if err != nil {

@@ -107,6 +107,7 @@ func (d *Door) Admit(ctx context.Context, method string) (context.Context, api.S
 		ctx = api.WithSession(ctx, session)
 	}
 	if c.Principal == (api.Principal{}) && !strings.HasPrefix(method, HealthService) {
+		server.ReportNoLogin(connOf(ctx), "the client has sent no token, no password and no certificate")
 		return nil, session, d.Status(api.Errorf(api.CodeAuthenticationFailed,
 			"authentication required: use a certificate, a user and password, or a token"))
 	}
@@ -157,6 +158,7 @@ func (d *Door) logIn(ctx context.Context, host, header string) (api.Session, err
 	b, err := base64.StdEncoding.DecodeString(rest)
 	name, password, ok := strings.Cut(string(b), ":")
 	if err != nil || !ok || !strings.EqualFold(scheme, "Basic") {
+		server.ReportNoLogin(connOf(ctx), "the authorization header is invalid")
 		return api.Session{}, api.Errorf(api.CodeAuthenticationFailed,
 			"the authorization header is neither 'Basic' with a user and a password nor 'Bearer' with a token")
 	}

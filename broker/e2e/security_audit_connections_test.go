@@ -1,0 +1,105 @@
+package e2e
+
+import (
+	"crypto/tls"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	amqp091 "github.com/rabbitmq/amqp091-go"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/flotilla-log/flotilla/broker"
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/audit"
+	"github.com/flotilla-log/flotilla/client"
+)
+
+// mqttConnectPacket is a short CONNECT of MQTT 3.1.1. The fields are the client ID, and then a user and a password.
+func mqttConnectPacket(fields ...string) string {
+	const cleanSession, userAndPassword = 0x02, 0xc0
+	flags := byte(cleanSession)
+	if len(fields) > 1 {
+		flags |= userAndPassword
+	}
+	body := []byte{0, 4, 'M', 'Q', 'T', 'T', 4, flags, 0, 0}
+	for _, field := range fields {
+		body = append(body, 0, byte(len(field)))
+		body = append(body, field...)
+	}
+	return string(append([]byte{0x10, byte(len(body))}, body...))
+}
+
+// The audit log says who was refused a connection, to what, and why. The user ada has no ACL.
+func TestAuditExplainsRefusedConnections(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "audit.log")
+	s := startSecuredBroker(t, func(cfg *broker.Config) {
+		cfg.AuditLog = path
+		for _, protocol := range []string{"amqp", "mqtt", "stomp", "pulsar"} {
+			if err := cfg.SetOption(protocol+"-addr", "127.0.0.1:0"); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+	send := func(protocol, greeting string) {
+		conn, err := tls.Dial("tcp", s.Broker(1).Addr(protocol), s.userTLS)
+		s.must(err)
+		t.Cleanup(func() { _ = conn.Close() })
+		_, err = conn.Write([]byte(greeting))
+		s.must(err)
+	}
+	openVHost := func(vhost string, config *tls.Config, login amqp091.Authentication) {
+		conn, err := amqp091.DialConfig("amqps://"+s.Broker(1).Addr("amqp"),
+			amqp091.Config{Vhost: vhost, TLSClientConfig: config.Clone(), SASL: []amqp091.Authentication{login}})
+		if err == nil {
+			_ = conn.Close()
+			t.Fatalf("the connection to the virtual host %s was accepted", vhost)
+		}
+	}
+	expect := func(listener, principal, outcome, on, reason string) {
+		t.Helper()
+		s.Eventually("a refusal on "+listener+" with "+reason, func() error {
+			events, err := auditLog(path)
+			found := slices.ContainsFunc(events, func(e audit.Event) bool {
+				got := []string{string(e.Kind), e.Action, e.Host, e.Listener, e.Principal, e.Outcome, strings.Join(e.On, ",")}
+				want := []string{"refusal", "connect", "127.0.0.1", listener, principal, outcome, on}
+				return slices.Equal(got, want) && strings.Contains(fmt.Sprint(e.Details["error"]), reason)
+			})
+			if !found {
+				return fmt.Errorf("it is missing from %+v (%v)", events, err)
+			}
+			return nil
+		})
+	}
+
+	openVHost("/", s.userTLS, &amqp091.PlainAuth{Username: "ada", Password: adaPassword})
+	expect("AMQP", "User:ada", "REFUSED", "vhost /", "no permission and no ACL")
+	openVHost("missing", s.adminTLS, &amqp091.ExternalAuth{})
+	expect("AMQP", "User:broker-1", "NOT_FOUND", "vhost missing", "not found")
+	send("stomp", "CONNECT\naccept-version:1.2\nlogin:ada\npasscode:"+adaPassword+"\n\n\x00")
+	expect("STOMP", "User:ada", "REFUSED", "vhost /", "no permission and no ACL")
+	send("mqtt", mqttConnectPacket("kitchen", "ada", adaPassword))
+	expect("MQTT", "User:ada", "REFUSED", "mqtt-session kitchen", "may not use any MQTT topic")
+
+	const amqp10WithoutSASL = "AMQP\x00\x01\x00\x00"
+	const pulsarConnect = "\x00\x00\x00\x0d\x00\x00\x00\x09" + "\x08\x02\x12\x05\x0a\x01x\x20\x0f"
+	send("amqp", amqp10WithoutSASL)
+	send("mqtt", mqttConnectPacket("hall"))
+	send("pulsar", pulsarConnect)
+	kafka, err := kgo.NewClient(kgo.SeedBrokers(s.Broker(1).KafkaAddr()), kgo.DialTLSConfig(s.userTLS))
+	s.must(err)
+	defer kafka.Close()
+	if _, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), kafka.SeedBrokers()[0]); err == nil {
+		t.Error("a Kafka client without credentials got metadata")
+	}
+	if _, err := newClient(t, s.Cluster, client.WithTLS(s.userTLS)).Admin().ListTopics(t.Context(), false); err == nil {
+		t.Error("a gRPC client without credentials listed topics")
+	}
+	for _, listener := range []string{"AMQP", "MQTT", "PULSAR", api.DefaultKafkaListener, api.GRPCListener} {
+		expect(listener, "", api.CodeAuthenticationFailed.String(), "", "no certificate")
+	}
+}
