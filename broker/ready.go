@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/console"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/grpcapi"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/kafka"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/membership"
 )
@@ -41,9 +44,24 @@ func (b *Broker) becomeReady() {
 	}
 	b.warnOfListenerGaps()
 	b.setServing(true)
-	b.log.Info("ready", "cluster", b.identity.ClusterID(), "grpc", b.grpcAddr, "kafka", b.kafkaListeners(), "console",
-		b.ConsoleURL())
+	b.log.Info("ready", b.readyFields()...)
 	close(b.ready)
+}
+
+// readyFields are the keys and values of the log entry "ready". They name every listener.
+func (b *Broker) readyFields() []any {
+	fields := []any{"cluster", b.identity.ClusterID(), "grpc", b.grpcAddr, "kafka", b.kafkaListeners(),
+		"console", b.ConsoleURL()}
+	for _, l := range b.listeners {
+		switch l.protocol {
+		case grpcapi.Protocol, kafka.Protocol:
+		case console.Protocol: // it serves metrics even if the console is off
+			fields = append(fields, "metrics", b.MetricsAddr())
+		default:
+			fields = append(fields, l.protocol.Name, b.Addr(l.protocol.Name))
+		}
+	}
+	return fields
 }
 
 func (b *Broker) awaitSynced(ctx context.Context) error {
