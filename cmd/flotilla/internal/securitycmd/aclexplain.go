@@ -29,7 +29,7 @@ type accessCheckJSON struct {
 
 func aclExplainCommand(a *cli.App) *cobra.Command {
 	var q client.AccessQuestion
-	var topic string
+	var resource aclOptions
 	cmd := &cobra.Command{
 		Use:   "explain OPERATION",
 		Short: "Explain why an operation is allowed or denied",
@@ -40,16 +40,14 @@ seeing the ACLs that decide. The exit code is 0 for both answers.
 OPERATION is an operation of ACLs, such as read, or a task: amqp-consume, amqp-publish, mqtt-publish,
 mqtt-subscribe or rabbitmq-admin. A task takes no --resource.`,
 		Example: `  flotilla acl explain write --principal User:alice --topic orders
-  flotilla acl explain read --resource group --name billing
+  flotilla acl explain read --group billing
+  flotilla acl explain write --principal User:alice --mqtt-topic sensors/kitchen
   flotilla acl explain amqp-publish --principal User:alice --name events --routing-key order.paid`,
 		Args: cli.ExactArgs("OPERATION"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			q.Operation = args[0]
-			if topic != "" {
-				if q.Name != "" || q.Resource != "topic" {
-					return cli.UsageErrorf("--topic replaces --resource and --name")
-				}
-				q.Name = topic
+			if err := applyResourceFlag(cmd, &resource, &q); err != nil {
+				return err
 			}
 			return a.WithAdmin(func(admin *client.Admin) error {
 				e, err := admin.ExplainAccess(cmd.Context(), q)
@@ -67,11 +65,34 @@ mqtt-subscribe or rabbitmq-admin. A task takes no --resource.`,
 	fs.StringVar(&q.Host, "host", "", "client IP address; empty: the caller's")
 	fs.StringVar(&q.Resource, "resource", "topic", "topic, group, cluster, transactional-id, subject or mqtt-topic")
 	fs.StringVar(&q.Name, "name", "", "name of the resource, queue, exchange or MQTT topic")
-	fs.StringVar(&topic, "topic", "", "short for --resource topic --name TOPIC")
+	fs.StringVar(&resource.topic, "topic", "", "short for --resource topic --name TOPIC")
+	fs.StringVar(&resource.group, "group", "", "short for --resource group --name GROUP")
+	fs.StringVar(&resource.txn, "transactional-id", "", "short for --resource transactional-id --name ID")
+	fs.StringVar(&resource.subject, "subject", "", "short for --resource subject --name SUBJECT")
+	fs.StringVar(&resource.mqttTopic, "mqtt-topic", "", "short for --resource mqtt-topic --name TOPIC")
+	fs.BoolVar(&resource.cluster, "cluster", false, "short for --resource cluster")
 	fs.StringVar(&q.VHost, "vhost", "", "virtual host of an AMQP task; empty: the default one")
 	fs.StringVar(&q.RoutingKey, "routing-key", "", "routing key for amqp-publish")
-	cli.CLIOnly(cmd, "principal", "host", "resource", "name", "topic", "vhost", "routing-key")
+	cli.CLIOnly(cmd, "principal", "host", "resource", "name", "topic", "group", "transactional-id", "subject",
+		"mqtt-topic", "cluster", "vhost", "routing-key")
 	return cmd
+}
+
+// applyResourceFlag makes a question ask about a resource that is named as in "acl add".
+func applyResourceFlag(cmd *cobra.Command, flags *aclOptions, q *client.AccessQuestion) error {
+	named := flags.entries()
+	if len(named) == 0 {
+		return nil
+	}
+	r := named[0]
+	switch {
+	case len(named) > 1:
+		return cli.UsageErrorf("--%s and --%s name two resources: ask about one at a time", r.Resource, named[1].Resource)
+	case q.Name != "", cmd.Flags().Changed("resource") && q.Resource != r.Resource:
+		return cli.UsageErrorf("--%s replaces --resource and --name", r.Resource)
+	}
+	q.Resource, q.Name = r.Resource, r.Name
+	return nil
 }
 
 func explanationToJSON(e client.AccessExplanation) explanationJSON {
