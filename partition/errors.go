@@ -123,15 +123,15 @@ type RangeError struct {
 
 // Error says it in plain words.
 func (e *RangeError) Error() string {
-	why := "there are no negative offsets"
+	why := "is negative"
 	switch {
 	case e.Offset > e.HighWatermark:
-		why = "nothing was written there yet"
+		why = "is after the end of the log"
 	case e.Offset >= 0:
-		why = "older records were deleted"
+		why = "has been deleted"
 	}
-	return fmt.Sprintf("%s: %v: %d, where %s; there is %d to %d", e.Name, ErrOffsetOutOfRange, e.Offset, why, e.LogStart,
-		e.HighWatermark)
+	return fmt.Sprintf("%s: %v: offset %d %s; the log starts at offset %d, and its high watermark is %d",
+		e.Name, ErrOffsetOutOfRange, e.Offset, why, e.LogStart, e.HighWatermark)
 }
 
 // Unwrap returns ErrOffsetOutOfRange.
