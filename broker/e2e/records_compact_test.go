@@ -154,18 +154,21 @@ func TestCompactedTopic(t *testing.T) {
 		follower = 2
 	}
 	was, _ := c.Broker(follower).LocalReplica(api.TopicPartition{Topic: "t"})
-	c.Eventually("the damage of a compacted segment is found", func() error { // compaction may still replace the file
+	h := harm{"CRC of the first frame", ".log", 0,
+		func(b []byte) []byte { return append(append(b[:68:68], "????"...), b[72:]...) }}
+	// Compaction may replace or remove the file at any moment, so each attempt corrupts the first segment anew.
+	c.Eventually("the damage of a compacted segment is found", func() error {
+		path, err := replicaFile(c, follower, 0, h) // before the status, so that it is no file of the rebuilt replica
 		st, ok := c.Broker(follower).LocalReplica(api.TopicPartition{Topic: "t"})
 		if !ok || st.Err != nil || st.LocalID != was.LocalID {
 			return nil
 		}
-		h := harm{"CRC of the first frame", ".log", 0,
-			func(b []byte) []byte { return append(append(b[:68:68], "????"...), b[72:]...) }}
-		path, err := replicaFile(c, follower, 0, h)
 		if err != nil {
 			return err
 		}
-		h.apply(t, path)
+		if err := h.tryApply(path); err != nil {
+			return err
+		}
 		return errors.New("nobody has looked yet")
 	})
 	awaitRebuilt(c, follower, 0, string(was.LocalID), "a compacted replica")

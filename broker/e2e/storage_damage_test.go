@@ -3,6 +3,7 @@ package e2e
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -134,31 +135,35 @@ func replicaFile(c *brokertest.Cluster, id api.BrokerID, partition int32, h harm
 // apply harms the file as a disk would: the same inode, in place.
 func (h harm) apply(t *testing.T, path string) {
 	t.Helper()
+	if err := h.tryApply(path); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// tryApply is apply for a file that the broker may replace or remove. It opens the file once, so it never writes the
+// contents of one file into its successor.
+func (h harm) tryApply(path string) error {
 	if h.do == nil {
-		if err := os.Remove(path); err != nil {
-			t.Fatal(err)
-		}
-		return
+		return os.Remove(path)
 	}
-	b, err := os.ReadFile(path)
+	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
-		t.Fatal(err)
-	}
-	size := int64(len(b))
-	b = h.do(b)
-	f, err := os.OpenFile(path, os.O_WRONLY, 0)
-	if err != nil {
-		t.Fatal(err)
+		return err
 	}
 	defer f.Close()
+	b, err := io.ReadAll(f)
+	if err != nil {
+		return err
+	}
+	size := len(b)
+	b = h.do(b)
 	if _, err := f.WriteAt(b, 0); err != nil {
-		t.Fatal(err)
+		return err
 	}
-	if int64(len(b)) < size {
-		if err := f.Truncate(int64(len(b))); err != nil {
-			t.Fatal(err)
-		}
+	if len(b) < size {
+		return f.Truncate(int64(len(b)))
 	}
+	return nil
 }
 
 // harmAll damages one replica of each partition: the leader's where the harm's number is even, else a follower's.
