@@ -51,13 +51,24 @@ func (c *Cluster) CreateTopic(name string, partitions, rf int32, settings ...str
 	if err != nil {
 		c.T.Fatalf("creating %s: %v", name, err)
 	}
-	for _, p := range resp.GetTopic().GetPartitions() {
-		if p.GetLeader() < 0 {
-			c.T.Fatalf("%s/%d has no leader after its creation", name, p.GetPartition())
-		}
+	topic := resp.GetTopic()
+	if checkLeaders(topic) != nil { // the broker answers after Timing.CreateWait, even if an election is not over
+		c.Eventually("the leaders of "+name, func() error {
+			topic = c.Describe(name)
+			return checkLeaders(topic)
+		})
 	}
 	c.AwaitPreferred(name)
-	return resp.GetTopic()
+	return topic
+}
+
+func checkLeaders(topic *pb.TopicDescription) error {
+	for _, p := range topic.GetPartitions() {
+		if p.GetLeader() < 0 {
+			return fmt.Errorf("partition %d has no leader", p.GetPartition())
+		}
+	}
+	return nil
 }
 
 // AwaitPreferred waits until the preferred leaders of a topic lead, as far as they run. On a busy machine another

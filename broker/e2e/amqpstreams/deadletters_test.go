@@ -45,8 +45,11 @@ func testDeadLettersThatStreamsReject(s suite) {
 		"x-dead-letter-strategy", "at-least-once", "x-overflow", "reject-publish", "x-message-ttl", 0))
 	s.send("", "picky", strings.Repeat("a", 3000))
 	s.awaitReady("picky.dead", 1)
+	conn := s.connection()
 	s.c.Eventually("the dead letter has left its source", func() error {
-		_, err := s.channel().QueueDelete("picky", false, true, false)
+		attempt, err := conn.Channel() // a refusal closes the channel
+		s.must(err)
+		_, err = attempt.QueueDelete("picky", false, true, false)
 		return err
 	})
 	s.awaitReady("picky.dead", 1)

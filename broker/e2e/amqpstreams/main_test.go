@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
@@ -87,13 +88,22 @@ func (s suite) refused(err error, code int, text string) {
 	}
 }
 
-// channel opens a channel on a new connection to broker 1.
+// connection connects to broker 1. It retries, because both sides give up a handshake after 30 s, and opening the
+// virtual host waits for the cluster. The client's default heartbeat would end a connection after 15 s of silence.
+func (s suite) connection() (conn *amqp.Connection) {
+	s.Helper()
+	s.c.Eventually("a connection", func() (err error) {
+		conn, err = amqp.DialConfig(s.c.AMQPURL(1), amqp.Config{Heartbeat: time.Minute, Locale: "en_US"})
+		return err
+	})
+	s.Cleanup(func() { _ = conn.Close() })
+	return conn
+}
+
+// channel opens a channel on a new connection.
 func (s suite) channel() *amqp.Channel {
 	s.Helper()
-	conn, err := amqp.Dial(s.c.AMQPURL(1))
-	s.must(err)
-	s.Cleanup(func() { _ = conn.Close() })
-	ch, err := conn.Channel()
+	ch, err := s.connection().Channel()
 	s.must(err)
 	return ch
 }
