@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/internal/tables"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/settings"
 	"github.com/flotilla-log/flotilla/client"
 )
 
@@ -54,6 +55,28 @@ func TestRestoreWithTheBuiltinCatalog(t *testing.T) {
 		t.Errorf("the copy has %v", got)
 	}
 	s.refused(errorOf(s.admin.DescribeTable(t.Context(), "copy")), client.CodeUnknownTopicOrPartition, "has no table")
+}
+
+func TestARestoredTableBeginsWhereTheOriginalDid(t *testing.T) {
+	t.Parallel()
+	old := start(t, builtinCatalog(t), 1)
+	topics := []string{"whole", "trimmed"}
+	for _, topic := range topics {
+		old.c.CreateTopic(topic, 1, 1)
+		old.produce(topic, "left out", "left out too")
+		old.set(topic, tableSettings(settings.Raw, settings.StartKey, "latest")...)
+		old.awaitState(topic, tables.Running, "")
+		old.produce(topic, "a")
+		old.awaitCount(topic, 1)
+	}
+	old.ok(old.admin.DeleteRecords(t.Context(), client.TopicPartition{Topic: "trimmed"}, 2))
+
+	s := old.restore(old.backup())
+	for _, topic := range topics {
+		s.produce(topic, "b")
+		all := s.committed(topic)
+		s.awaitRows(topic, all[len(all)-2:])
+	}
 }
 
 func TestRestoreWithAnExternalCatalog(t *testing.T) {

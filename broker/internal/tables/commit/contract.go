@@ -57,6 +57,10 @@ type Source struct {
 	// TableUUID is that of the table whose progress was last published for this topic, or empty. If that table has been
 	// dropped or replaced by another program, the committer stops.
 	TableUUID string
+	// Replaces is set if a new table takes the place of another cluster's. It then begins at Start, which is that
+	// table's Progress.Start, or nil if that is unknown.
+	Replaces bool
+	Start    []record.Offset
 	// Inherits reports whether this cluster may continue a table that another cluster has written from a topic with
 	// that ID and name. The committer still compares the positions with the logs.
 	Inherits func(clusterID string, topicID [16]byte, topic string) bool
@@ -68,6 +72,8 @@ type Progress struct {
 	TableUUID, Location string
 	// Next has the next offset of each partition.
 	Next []record.Offset
+	// Start has the offsets of StartProperty. It is nil if the table lacks them.
+	Start []record.Offset
 	// Rows, ErrorRows and Missed are totals since the table was created. See convert.Range.
 	Rows, ErrorRows, Missed int64
 	LastError               string

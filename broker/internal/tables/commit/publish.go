@@ -139,6 +139,7 @@ func (c *committer) currentProgress() Progress {
 	p.Warning = cmp.Or(c.specWarning, c.mergeProblem.text, c.expiryProblem.text, c.orphanProblem.text)
 	m := c.table.Metadata
 	p.TableUUID, p.Location, p.Next = m.UUID, m.Location, c.progress.next(len(c.src.Leaders))
+	p.Start = parseStart(m.Properties[StartProperty], len(p.Next))
 	p.Rows, p.ErrorRows, p.Missed = c.progress.Rows, c.progress.ErrorRows, c.progress.Missed
 	p.LastError, p.CommittedMs = c.progress.LastError, c.progress.CommittedMs
 	if s := m.Current(); s != nil {

@@ -71,6 +71,13 @@ func stopForeign(p *progress, src *Source) error {
 		p.ClusterID, p.TopicID, orDrop)
 }
 
+func stopUnknownStart() error {
+	return stopf("The table replaces that of another cluster. The topic has %[1]s=latest, and this cluster does not "+
+		"know which records that table has left out. To include all records, set %[1]s=earliest, and then run "+
+		"`flotilla table resume`. To leave out all that the topic has by then, run `flotilla table drop`.",
+		settings.StartKey)
+}
+
 func stopPartitions(table, topic int) error {
 	return stopf("The table has records of %d partitions, but the topic has only %d. Add the missing partitions with "+
 		"their records, %s", table, topic, thenResume)

@@ -131,13 +131,12 @@ func rolledBack(m *format.Metadata, sequence int64) bool {
 
 // create fixes where each partition starts, and creates the table.
 func (c *committer) create(ctx context.Context) (*format.Table, error) {
-	start := progress{}.continuedBy(&c.src)
-	if err := c.check(ctx, &start, convert.Request{AtEnd: c.src.Settings.StartAtEnd}); err != nil {
+	start, err := c.findStart(ctx)
+	if err != nil {
 		return nil, err
 	}
 	schema := columns.Base()
 	if c.src.Settings.Mode == settings.Raw {
-		var err error
 		schema, _, err = columns.Evolve(schema, schema.HighestFieldID(), columns.Raw)
 		if err != nil {
 			return nil, err
@@ -151,6 +150,7 @@ func (c *committer) create(ctx context.Context) (*format.Table, error) {
 	defer cancel()
 	table, err := c.Catalog.Create(ctx, format.Definition{Schema: schema, Spec: spec, Properties: map[string]string{
 		ProgressProperty:                             start.encode(),
+		StartProperty:                                encodeStart(&start),
 		"write.format.default":                       "parquet",
 		"write.parquet.compression-codec":            "zstd",
 		"write.metadata.delete-after-commit.enabled": "true",

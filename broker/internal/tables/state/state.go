@@ -16,7 +16,7 @@ const TablesMax = 1000
 // Kind has one object for each table, with the stored name of its topic. The cluster owns the objects, because a table
 // outlasts its topic.
 var Kind = catalog.Register(catalog.Kind[Table]{Name: "iceberg.table", Scope: catalog.ClusterScope,
-	Since: feature.Tables, CountMax: TablesMax, BytesMax: 256 << 10, Private: true})
+	Since: feature.Tables, CountMax: TablesMax, BytesMax: 512 << 10, Private: true})
 
 // Table is a stored format.
 type Table struct {
@@ -58,9 +58,12 @@ type Table struct {
 	// DeleteWithTopic is the topic's setting, which is gone when it is needed.
 	DeleteWithTopic bool `json:"delete_with_topic,omitempty"`
 	// Replaces says where another cluster has its built-in table of this topic. It is cleared, and FromStart is set, once
-	// the log is known to have all the rows of that table. FromStart overrides iceberg.start.
+	// the log is known to have all the rows of that table. FromStart makes the new table begin at Start.
 	Replaces  string `json:"replaces,omitempty"`
 	FromStart bool   `json:"from_start,omitempty"`
+	// Start has the offsets at which the built-in table began, or the one that it replaces. A partition without an
+	// entry began at 0. It is nil if they are unknown.
+	Start []record.Offset `json:"start,omitempty"`
 
 	// Takeover and Upstream let the committer continue an external table that another cluster has written: any other
 	// one, or the source of the topic's mirror. Both are cleared once the table names this cluster.

@@ -96,10 +96,8 @@ func (s *session) LocalSource() (commit.Source, error) {
 		return commit.Source{}, err
 	}
 	source := commit.Source{ClusterID: v.clusterID, Topic: v.name, TopicID: v.topic.ID,
-		Settings: settings.Of(v.topic.Settings), TableUUID: v.table.TableUUID, Inherits: v.inherits}
-	if v.table.FromStart {
-		source.Settings.StartAtEnd = false
-	}
+		Settings: settings.Of(v.topic.Settings), TableUUID: v.table.TableUUID, Inherits: v.inherits,
+		Replaces: v.table.FromStart, Start: v.table.Start}
 	for _, p := range v.topic.Partitions {
 		source.Leaders = append(source.Leaders, int32(s.m.route.Leader(p)))
 	}
@@ -141,6 +139,7 @@ func (s *session) Publish(ctx context.Context, p commit.Progress) error {
 			return err
 		}
 		v.publish(p, s.owned.Load())
+		v.noteStart(p)
 		return nil
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // The pauses between the attempts to settle a table.
@@ -120,18 +121,17 @@ func (m *Module) settleIfNeeded(ctx context.Context, name string) error {
 
 func (m *Module) settle(ctx context.Context, name string) error {
 	return m.change(ctx, name, func(v *view) error {
-		return v.settle(func(t *metadata.Topic) (bool, error) { return m.hasWholeLog(ctx, t) })
+		return v.settleFromStart(func(t *metadata.Topic, start []record.Offset) (bool, error) {
+			return m.hasRecords(ctx, t, start)
+		})
 	})
 }
 
-// hasWholeLog goes by the cleanup policy too, because a mirror does not know what its source has compacted.
-func (m *Module) hasWholeLog(ctx context.Context, t *metadata.Topic) (bool, error) {
+func (m *Module) hasRecords(ctx context.Context, t *metadata.Topic, start []record.Offset) (bool, error) {
 	statuses := m.route.Statuses(ctx, t.Partitions)
 	if slices.ContainsFunc(statuses, func(s replicas.Status) bool { return !s.Leads }) {
 		return false, api.Errorf(api.CodeLeaderNotAvailable, "a partition of %s has no leader at the moment", t.Name)
 	}
 	compacts := m.route.Metadata.Latest().TopicConfig(t, api.NoBroker).Compacts
-	return !slices.ContainsFunc(statuses, func(s replicas.Status) bool {
-		return s.LogStart > 0 || s.Clean > 0 || compacts && s.HighWatermark > 0
-	}), nil
+	return reachBack(statuses, start, compacts), nil
 }
