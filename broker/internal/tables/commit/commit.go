@@ -14,7 +14,8 @@
 //
 //  1. Load the table, and check that it is this topic's. Create it, or take it over from another cluster (table.go).
 //  2. Ask each broker to convert the partitions that it leads, from the table's positions on. Repeat while there is
-//     more. The files and the positions after them are pending (gather.go).
+//     more. The files and the positions after them are pending (gather.go). If a broker is slow to answer, the round
+//     goes on without its partitions, and a later one takes the answer (calls.go).
 //  3. If a record needs new columns, commit the schema and then the partition spec, and go on with step 2. So files
 //     have only field IDs that the catalog has confirmed, and stay valid whatever becomes of the round (evolve.go).
 //  4. Add the pending files and set the new positions, in one commit (pending.go).
@@ -40,15 +41,16 @@
 //     or if another program has dropped it or rolled it back. Cluster.Source is asked just before each commit, so
 //     fenced clusters and unpromoted mirrors do not commit.
 //  7. An outage of the registry, the catalog, the store or a broker is retried, and makes no error rows. No producer
-//     waits for the committer. While files are pending for a failed commit, nothing more is converted.
-//  8. Maintenance changes no row and no position, and its failure stops no commit. It deletes a file only at
-//     OrphanAge, and no commit is sent with a file that is older than a quarter of that.
+//     waits for the committer. While files are pending for a failed commit, no conversion begins.
+//  8. Maintenance changes no row and no position, and its failure stops no commit. It deletes a file only if it has
+//     the table's tag, and only at OrphanAge. No commit is sent with a file that is older than a quarter of that.
 package commit
 
 import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -64,14 +66,17 @@ const (
 	backoffMin, backoffMax = time.Second, 30 * time.Second
 	// requestMax bounds one request to the cluster or the catalog, and the writing of one snapshot.
 	requestMax = time.Minute
+	// idleMax bounds the check for idleness, which asks every leader. Without an answer, the round runs.
+	idleMax = 2 * time.Second
 	// workMin is the least time for which a round converts a backlog.
 	workMin = 3 * time.Second
 )
 
-// committer belongs to the goroutine of Run. Only its calls to brokers run on others.
+// committer belongs to the goroutine of Run. Only its calls to brokers run on others, and Run waits for them.
 type committer struct {
 	Config
-	src Source
+	src   Source
+	calls calls
 	tableState
 	schedule
 	report
@@ -113,13 +118,11 @@ func Run(ctx context.Context, cfg Config) {
 		cfg.Logger = hclog.NewNullLogger()
 	}
 	c := &committer{Config: cfg, report: report{suspended: true}}
+	c.calls.unresponsive, c.calls.answered = map[int32]error{}, make(chan struct{}, 1)
+	defer c.calls.running.Wait()
+	defer c.calls.abandonAll()
 	for ctx.Err() == nil {
-		timer := time.NewTimer(c.step(ctx))
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
-		}
+		c.pause(ctx, c.step(ctx))
 	}
 }
 
@@ -168,8 +171,9 @@ func (c *committer) follow(src Source, err error) error {
 	if err != nil {
 		c.Logger.Debug("the table is waiting", "topic", c.src.Topic, "reason", err)
 		// A recovery may be losing the records of the pending files. A resumed table is checked at once.
-		c.settled = c.settled && c.pending == nil
+		c.settled = c.settled && c.pending == nil && len(c.calls.open) == 0
 		c.pending, c.backoff, c.retryAt = nil, 0, time.Time{}
+		c.calls.abandonAll()
 		return errSuspended
 	}
 	old := c.src
@@ -178,6 +182,7 @@ func (c *committer) follow(src Source, err error) error {
 	dropped := old.TableUUID != "" && old.TableUUID != src.TableUUID
 	if old.Topic != "" && (replaced || dropped) {
 		c.tableState, c.schedule, c.report = tableState{}, schedule{}, report{suspended: true}
+		c.calls.abandonAll()
 		return errSuspended
 	}
 	return nil
@@ -196,9 +201,9 @@ func (c *committer) due() time.Time {
 	due := c.commitDue()
 	switch {
 	case c.pending != nil:
-	case c.behind:
+	case c.behind || slices.ContainsFunc(c.calls.open, (*call).hasBacklog):
 		due = due.Add(-c.workMax())
-	case c.settled:
+	case c.settled && !slices.ContainsFunc(c.calls.open, (*call).ended):
 		due = later(due, c.checked.Add(c.src.Settings.CommitEvery))
 	}
 	return later(due, c.retryAt)
@@ -214,7 +219,8 @@ func later(a, b time.Time) time.Time {
 // attempt runs a round unless the topic is idle, and schedules the next one.
 func (c *committer) attempt(ctx context.Context) {
 	c.checked = time.Now()
-	if c.settled && c.pending == nil && c.idle(ctx) {
+	quiet := c.settled && c.pending == nil && len(c.calls.open) == 0
+	if quiet && c.idle(ctx) {
 		c.behind = false
 		return
 	}
@@ -237,7 +243,7 @@ func (c *committer) attempt(ctx context.Context) {
 }
 
 func (c *committer) idle(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, requestMax)
+	ctx, cancel := context.WithTimeout(ctx, idleMax)
 	defer cancel()
 	return c.Cluster.Idle(ctx, c.progress.next(len(c.src.Leaders)))
 }

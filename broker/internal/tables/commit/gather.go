@@ -5,11 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/convert"
 	"github.com/flotilla-log/flotilla/proto/schema/typed"
 )
@@ -24,14 +22,17 @@ func (c *committer) gather(ctx context.Context) error {
 		return err
 	}
 	p := c.newPending()
+	c.calls.abandon(func(k *call) bool { return c.outdated(k, p.to.Positions) })
 	deadline := time.Now().Add(c.workMax())
 	wanted := allPartitions(len(p.to.Positions))
 	for {
 		m := c.table.Metadata
 		req := convert.Request{TableUUID: m.UUID, Location: m.Location, Schema: m.Schema(), Spec: m.Spec(),
 			Refused: c.refusedFor(m)}
-		answers, leaderless := c.ask(ctx, req, p.to.Positions, wanted)
+		begun, leaderless := c.ask(ctx, req, p.to.Positions, c.calls.free(wanted))
+		c.calls.open = append(c.calls.open, begun...)
 		p.incomplete = cmp.Or(p.incomplete, leaderless)
+		answers := c.await(ctx, p)
 		w, err := p.acceptAll(answers)
 		if err != nil {
 			return err
@@ -41,21 +42,23 @@ func (c *committer) gather(ctx context.Context) error {
 			return err
 		}
 		p.incomplete = cmp.Or(p.incomplete, err)
-		if err != nil || len(w.more) == 0 {
+		finished := len(w.more) == 0 && len(c.calls.open) == 0
+		if err != nil || finished || len(answers) == 0 {
 			break
 		}
-		if !w.moved && !evolved {
+		if len(w.more) > 0 && !w.moved && !evolved && !w.late {
 			p.incomplete = cmp.Or[error](p.incomplete, partial("converting", errors.New("a broker makes no progress")))
 			break
 		}
 		wanted = w.more
 		// A round that has only evolved the table goes on, so that a slow catalog cannot keep it from ever having rows.
-		late := time.Now().After(deadline) && (p.advanced || c.tooOld(p.began))
-		if late || len(p.files) >= pendingFilesMax {
-			c.behind = true
+		overdue := time.Now().After(deadline) && (p.advanced || c.tooOld(p.began))
+		if overdue || len(p.files) >= pendingFilesMax {
+			c.behind = len(w.more) > 0
 			break
 		}
 	}
+	p.incomplete = cmp.Or(p.incomplete, c.calls.problem())
 	c.pending = p
 	return nil
 }
@@ -72,46 +75,6 @@ func allPartitions(count int) []int32 {
 		partitions[i] = int32(i)
 	}
 	return partitions
-}
-
-// answer is a broker's result, which continues the positions that were asked for, or its failure.
-type answer struct {
-	*convert.Result
-	err error
-}
-
-// ask sends each broker one request for those of the partitions that it leads. The error names a partition that has no
-// leader.
-func (c *committer) ask(ctx context.Context, req convert.Request, at []position, partitions []int32,
-) (_ []answer, leaderless error) {
-	req.Topic, req.TopicID = c.src.Topic, c.src.TopicID
-	req.Mode, req.Subject = c.src.Settings.Mode, c.src.Settings.Subject
-	from := map[int32][]convert.From{}
-	for _, partition := range partitions {
-		if leader := c.src.Leaders[partition]; leader >= 0 {
-			next := convert.From{Partition: partition, Position: convert.Position(at[partition])}
-			from[leader] = append(from[leader], next)
-		} else if leaderless == nil {
-			leaderless = partial(fmt.Sprintf("partition %d", partition), errors.New("it has no leader"))
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, convert.Timeout+10*time.Second)
-	defer cancel()
-	answers := make([]answer, len(from))
-	var calls panics.WaitGroup
-	for i, broker := range slices.Sorted(maps.Keys(from)) {
-		req := req
-		req.From = from[broker]
-		calls.Go(func() {
-			result, err := c.Cluster.Convert(ctx, broker, &req)
-			if err == nil {
-				err = validate(&req, result)
-			}
-			answers[i] = answer{result, partial(fmt.Sprintf("converting on broker %d", broker), err)}
-		})
-	}
-	calls.Wait()
-	return answers, leaderless
 }
 
 // validate checks that a result continues the positions of its request, and that its files have the rows of its ranges.
@@ -148,34 +111,41 @@ func problemOf(r *convert.Range) error {
 	return partial(fmt.Sprintf("converting partition %d", r.Partition), errors.New(r.Problem))
 }
 
-// wave is the outcome of one request to each broker.
+// wave is the outcome of the calls that have ended together.
 type wave struct {
 	moved bool
+	// late is set if an answer is that of a late call, which may have had an earlier schema.
+	late bool
 	// more lists the partitions to ask for again.
 	more  []int32
 	needs []*typed.Type
 }
 
 // acceptAll adds the answers to the pending files. Its error is a stop.
-func (p *pending) acceptAll(answers []answer) (w wave, _ error) {
+func (p *pending) acceptAll(answers []*call) (w wave, _ error) {
 	for _, a := range answers {
 		if a.err != nil {
 			p.incomplete = cmp.Or(p.incomplete, a.err)
 			continue
 		}
-		for i := range a.Ranges {
-			r := &a.Ranges[i]
+		w.late = w.late || a.late
+		if a.began.Before(p.began) {
+			p.began = a.began
+		}
+		for i := range a.result.Ranges {
+			r := &a.result.Ranges[i]
 			if r.Mismatch != "" {
 				return w, stopMismatch(r)
 			}
 			p.accept(r)
 			w.moved = w.moved || r.To.Next > r.First
-			if r.More && r.Problem == "" {
+			// A late answer lacks the records that have arrived since.
+			if hasMore(*r) || a.late && r.To.Next > r.First && r.Problem == "" {
 				w.more = append(w.more, r.Partition)
 			}
 		}
-		p.files = append(p.files, a.Files...)
-		w.needs = append(w.needs, a.Needs...)
+		p.files = append(p.files, a.result.Files...)
+		w.needs = append(w.needs, a.result.Needs...)
 	}
 	return w, nil
 }

@@ -104,6 +104,7 @@ func (c *committer) noteStop(err error) bool {
 	c.Logger.Error("a table has stopped", "topic", c.src.Topic, "reason", s.reason)
 	c.report = report{stopped: s.reason}
 	c.pending, c.settled, c.behind, c.committed = nil, false, false, time.Time{}
+	c.calls.abandonAll()
 	if !s.own {
 		c.table = nil
 	}

@@ -222,6 +222,9 @@ func (s *simulation) unreliableCatalog(commit *format.Commit, call tableCall) (*
 func (s *simulation) unreliableBroker(_ int32, call resultCall) (*convert.Result, error) {
 	fate, latency, _ := s.draw()
 	result, err := call()
+	if fate == 1 { // The answer comes in a later round.
+		latency *= 20
+	}
 	s.wait(latency)
 	if fate == 0 {
 		return nil, errInjected

@@ -202,11 +202,12 @@ func (c *committer) check(ctx context.Context, p *progress, req convert.Request)
 	req.CheckOnly = true
 	answers, problem := c.ask(ctx, req, p.Positions, allPartitions(len(p.Positions)))
 	for _, a := range answers {
+		<-a.done
 		if a.err != nil {
 			problem = cmp.Or(problem, a.err)
 			continue
 		}
-		for _, r := range a.Ranges {
+		for _, r := range a.result.Ranges {
 			if r.Mismatch != "" {
 				return stopMismatch(&r)
 			}

@@ -27,9 +27,9 @@ func formatUUID(b [16]byte, version byte) string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
 
-// FileTag tells the files of one table from those of others, which a catalog may put at the same location. It is a stored
-// format: the first four groups of the UUID in a file's name. They have ownMark, and 42 bits of the SHA-256 of the
-// table's UUID. The last group is random.
+// FileTag tells the files of one table from those of others, which a catalog may put at the same location. It is a
+// stored format: the first four groups of the UUID in a file's name. They have ownMark, and 42 bits of the SHA-256 of
+// the table's UUID. The last group is random.
 type FileTag struct{ prefix string }
 
 // TagOf returns the tag of a table. It is the same in every cluster that writes the table.

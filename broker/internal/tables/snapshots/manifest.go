@@ -64,7 +64,8 @@ func (w *manifestWriter) full() bool {
 	return w.entries >= ManifestEntries || w.buf.Len()-w.headerBytes >= ManifestBytes
 }
 
-func (w *manifestWriter) upload(ctx context.Context, fs format.Files, tag format.FileTag) (iceberg.ManifestFile, error) {
+func (w *manifestWriter) upload(ctx context.Context, fs format.Files, tag format.FileTag,
+) (iceberg.ManifestFile, error) {
 	if err := w.avro.Close(); err != nil {
 		return nil, fmt.Errorf("encode a manifest: %w", err)
 	}

@@ -57,8 +57,8 @@ type Table struct {
 
 	// DeleteWithTopic is the topic's setting, which is gone when it is needed.
 	DeleteWithTopic bool `json:"delete_with_topic,omitempty"`
-	// Replaces says where another cluster has its built-in table of this topic. It is cleared, and FromStart is set, once
-	// the log is known to have all the rows of that table. FromStart makes the new table begin at Start.
+	// Replaces says where another cluster has its built-in table of this topic. It is cleared, and FromStart is set,
+	// once the log is known to have all the rows of that table. FromStart makes the new table begin at Start.
 	Replaces  string `json:"replaces,omitempty"`
 	FromStart bool   `json:"from_start,omitempty"`
 	// Start has the offsets at which the built-in table began, or the one that it replaces. A partition without an
