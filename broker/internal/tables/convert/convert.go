@@ -168,7 +168,7 @@ func (c *call) convert(ctx context.Context) error {
 	}
 	c.writer, err = datafile.NewWriter(datafile.Config{Files: c.worker.Files(files), Schema: c.req.Schema,
 		Spec: c.req.Spec, MemoryBytes: c.worker.MemoryBytes(), FileBytes: c.worker.FileBytes(),
-		TableUUID: c.req.TableUUID})
+		TableUUID: c.req.TableUUID, Pace: c.worker.Pace})
 	if err != nil {
 		return err
 	}

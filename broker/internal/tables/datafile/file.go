@@ -41,15 +41,13 @@ func newFile(l *layout) *file {
 }
 
 // addGroup writes a row group. It calls fill for one leaf after another, so that only one has an unfinished page.
-func (f *file) addGroup(rows int64, fill func(*columnWriter) error) error {
+func (f *file) addGroup(ctx context.Context, cfg *Config, rows int64, fill func(*columnWriter)) error {
 	// The file's own row group would keep its buffers while the file is open.
 	group := f.writer.BeginRowGroup()
-	var w columnWriter
+	w := columnWriter{pace: func() error { return cfg.pace(ctx) }}
 	for i, out := range group.ColumnWriters() {
 		w.reset(f.layout.leaves[i], out, f.stats[f.layout.leaves[i]])
-		if err := fill(&w); err != nil {
-			return err
-		}
+		fill(&w)
 		if err := w.finish(rows); err != nil {
 			return fmt.Errorf("write the column with the ID %d: %w", w.leaf.id, err)
 		}
@@ -95,6 +93,8 @@ type columnWriter struct {
 	leaf  *column
 	out   *parquet.ColumnWriter
 	stats *stats
+	// pace is called after each batch, because compressing a whole row group takes tens of milliseconds.
+	pace func() error
 	// fixedLength is that of a decimal that is stored as bytes.
 	fixedLength int
 	rows        int64
@@ -168,6 +168,9 @@ func (w *columnWriter) physical(value []byte) parquet.Value {
 func (w *columnWriter) writeBatch() {
 	if w.err == nil {
 		_, w.err = w.out.WriteRowValues(w.batch)
+	}
+	if w.err == nil {
+		w.err = w.pace()
 	}
 	w.batch, w.bytes, w.decimals = w.batch[:0], 0, w.decimals[:0]
 }

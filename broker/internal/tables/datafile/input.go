@@ -26,6 +26,7 @@ type input struct {
 	// sources has an entry for each leaf of the layout.
 	sources []source
 	batch   []parquet.Value
+	pace    func() error
 }
 
 // source says where the cells of a leaf are in an input.
@@ -55,7 +56,8 @@ func recoverCorruption(err *error) {
 // openInput reads a file of at most wholeBytes with one request.
 func openInput(ctx context.Context, cfg Config, l *layout, f format.DataFile, wholeBytes int64) (_ *input, err error) {
 	defer recoverCorruption(&err)
-	in := &input{reader: &rangeReader{ctx: ctx, files: cfg.Files, file: f}, batch: make([]parquet.Value, batchValues)}
+	in := &input{reader: &rangeReader{ctx: ctx, files: cfg.Files, file: f}, batch: make([]parquet.Value, batchValues),
+		pace: func() error { return cfg.pace(ctx) }}
 	length := f.Bytes
 	if length > wholeBytes {
 		length = min(length, tailBytes)
@@ -222,6 +224,9 @@ func (in *input) readChunk(cells []byte, chunk parquet.ColumnChunk) ([]byte, err
 		case err != nil:
 			return nil, err
 		}
+		if err := in.pace(); err != nil {
+			return nil, err
+		}
 	}
 }
 
@@ -252,13 +257,13 @@ func appendValue(cells []byte, v parquet.Value, isDecimal bool) []byte {
 	return appendCell(cells, repetition, definition, v.ByteArray())
 }
 
-// copyTo writes the group's rows of the writer's leaf, and returns the size of the cells that it has read.
-func (g *inputGroup) copyTo(w *columnWriter) int {
+// copyTo writes the group's rows of the writer's leaf.
+func (g *inputGroup) copyTo(w *columnWriter) {
 	s := g.sources[w.leaf.first]
 	cells := g.cells[s.leaf]
 	if s.ancestor == nil {
 		w.addCells(cells)
-		return len(cells)
+		return
 	}
 	// The missing column is null once for each value of its ancestor, which is a struct or the row.
 	for rest := cells; len(rest) > 0; {
@@ -268,5 +273,4 @@ func (g *inputGroup) copyTo(w *columnWriter) int {
 		}
 		rest = rest[size:]
 	}
-	return len(cells)
 }

@@ -82,12 +82,11 @@ func TestMemoryOfRowGroup(t *testing.T) {
 		l, err := newLayout(s)
 		check(t, err)
 		f, b := newFile(l), newBudget(Config{}, l)
-		check(t, f.addGroup(1, func(w *columnWriter) error {
+		check(t, f.addGroup(t.Context(), &Config{}, 1, func(w *columnWriter) {
 			w.add(0, w.leaf.definition, le64(1))
 			if w.leaf.end == len(l.leaves) {
 				meter.sample()
 			}
-			return nil
 		}))
 		runtime.GC()
 		if limit := b.reserve(0) - b.groupBytes; meter.peak > limit {
@@ -126,10 +125,15 @@ func TestMemoryOfMerge(t *testing.T) {
 	inputs = append(inputs, inputs...)
 	files.create = func([]byte) error { return nil }
 	meter := newHeapMeter()
-	merged, err := Merge(t.Context(), cfg, inputs, func(context.Context) error {
-		meter.sample()
+	paces := 0
+	cfg.Pace = func(context.Context) error {
+		paces++
+		if paces%37 == 0 { // each sample takes a collection
+			meter.sample()
+		}
 		return nil
-	})
+	}
+	merged, err := Merge(t.Context(), cfg, inputs)
 	check(t, err)
 	if meter.peak > cfg.MemoryBytes || len(merged) < 2 {
 		t.Errorf("used %d bytes for %d files", meter.peak, len(merged))

@@ -7,16 +7,12 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/tables/format"
 )
 
-// paceBytes is the size of the cells after which Merge calls pace.
-const paceBytes = 1 << 20
-
 // Merge writes the rows of files that Writers have written to new files, in the schema of cfg. All inputs have the spec
 // cfg.Spec and the same partition. Only their URI, Bytes, Rows and Partition are read. Merge fails unless it has
-// written every row. It calls pace, which may block, after each piece of work.
+// written every row.
 //
 // The rows keep their order. Merge holds at least one row group of an input, whatever cfg.MemoryBytes is.
-func Merge(ctx context.Context, cfg Config, inputs []format.DataFile, pace func(context.Context) error,
-) ([]format.DataFile, error) {
+func Merge(ctx context.Context, cfg Config, inputs []format.DataFile) ([]format.DataFile, error) {
 	if len(inputs) == 0 {
 		return nil, nil
 	}
@@ -29,7 +25,7 @@ func Merge(ctx context.Context, cfg Config, inputs []format.DataFile, pace func(
 		return nil, err
 	}
 	key := p.keyOfValues(inputs[0].Partition)
-	m := &merger{cfg: cfg, layout: l, budget: newBudget(cfg, l), partition: p.values(key), pace: pace}
+	m := &merger{cfg: cfg, layout: l, budget: newBudget(cfg, l), partition: p.values(key)}
 	var missing int64
 	for _, in := range inputs {
 		if p.keyOfValues(in.Partition) != key {
@@ -61,22 +57,12 @@ type merger struct {
 	layout    *layout
 	budget    budget
 	partition map[int][]byte
-	pace      func(context.Context) error
 
 	groups []inputGroup
 	// buffered is the memory of groups, and inputMemory that of the open input.
 	buffered, inputMemory int64
 	file                  *file
 	uploaded              []format.DataFile
-}
-
-func (m *merger) pause(ctx context.Context) error {
-	if m.pace != nil {
-		if err := m.pace(ctx); err != nil {
-			return err
-		}
-	}
-	return ctx.Err()
 }
 
 func (m *merger) addInput(ctx context.Context, f format.DataFile) error {
@@ -98,7 +84,7 @@ func (m *merger) addInput(ctx context.Context, f format.DataFile) error {
 		}
 		m.groups = append(m.groups, group)
 		m.buffered += size
-		if err := m.pause(ctx); err != nil {
+		if err := m.cfg.pace(ctx); err != nil {
 			return err
 		}
 	}
@@ -117,16 +103,10 @@ func (m *merger) flush(ctx context.Context) error {
 	for _, group := range m.groups {
 		rows += group.rows
 	}
-	work := 0
-	err := m.file.addGroup(rows, func(w *columnWriter) error {
+	err := m.file.addGroup(ctx, &m.cfg, rows, func(w *columnWriter) {
 		for i := range m.groups {
-			work += m.groups[i].copyTo(w)
+			m.groups[i].copyTo(w)
 		}
-		if work < paceBytes {
-			return nil
-		}
-		work = 0
-		return m.pause(ctx)
 	})
 	if err != nil {
 		return err
@@ -149,5 +129,5 @@ func (m *merger) upload(ctx context.Context) error {
 		return err
 	}
 	m.file, m.uploaded = nil, append(m.uploaded, out)
-	return m.pause(ctx)
+	return m.cfg.pace(ctx)
 }

@@ -26,10 +26,11 @@ func TestMergeReadsRanges(t *testing.T) {
 	}
 	small, large := writeValues(t, cfg, columns.Raw, values[:10]...), writeValues(t, cfg, columns.Raw, values...)
 	inputs, paces := slices.Concat(small, large, small), 0
-	merged, err := Merge(t.Context(), cfg, inputs, func(context.Context) error {
+	cfg.Pace = func(context.Context) error {
 		paces++
 		return nil
-	})
+	}
+	merged, err := Merge(t.Context(), cfg, inputs)
 	check(t, err)
 	if !reflect.DeepEqual(files.rows(t, merged), files.rows(t, inputs)) {
 		t.Error("the rows differ")
@@ -51,7 +52,7 @@ func TestMergeAfterDroppedColumnAndWidenedPartition(t *testing.T) {
 	element := fields[2].Type.(*iceberg.ListType).Element.(*iceberg.StructType)
 	element.FieldList = element.FieldList[1:]
 	cfg.Schema = iceberg.NewSchema(1, fields...)
-	merged, err := Merge(t.Context(), cfg, inputs, nil)
+	merged, err := Merge(t.Context(), cfg, inputs)
 	check(t, err)
 	row := files.rows(t, merged)[0]
 	if row["n"] != int64(-5) || !reflect.DeepEqual(row["s"], []any{map[string]any{"new": nil}, nil}) {
@@ -80,20 +81,22 @@ func TestMergeRefuses(t *testing.T) {
 		"too short":      changed(func(f *format.DataFile) { f.Bytes-- }),
 		"corrupt page":   changed(func(f *format.DataFile) { f.URI = "flipped" }),
 	} {
-		if _, err := Merge(t.Context(), cfg, inputs, nil); err == nil {
+		if _, err := Merge(t.Context(), cfg, inputs); err == nil {
 			t.Errorf("%s: Merge succeeded", name)
 		}
 	}
-	_, err := Merge(t.Context(), cfg, changed(func(f *format.DataFile) { f.URI = "gone" }), nil)
+	_, err := Merge(t.Context(), cfg, changed(func(f *format.DataFile) { f.URI = "gone" }))
 	if !errors.Is(err, objectstore.ErrNotFound) {
 		t.Errorf("a missing file: %v", err)
 	}
-	_, err = Merge(t.Context(), cfg, two[:1], func(context.Context) error { return context.Canceled })
+	cancelled := cfg
+	cancelled.Pace = func(context.Context) error { return context.Canceled }
+	_, err = Merge(t.Context(), cancelled, two[:1])
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("a failed pace: %v", err)
 	}
 	cfg.Schema = evolve(t, columns.Base(), of(typed.Int))
-	if _, err := Merge(t.Context(), cfg, two[:1], nil); err == nil {
+	if _, err := Merge(t.Context(), cfg, two[:1]); err == nil {
 		t.Error("Merge narrowed a column")
 	}
 }
@@ -108,7 +111,7 @@ func FuzzMerge(f *testing.F) {
 		files := newTestFiles()
 		files.data["input"] = data
 		input := format.DataFile{URI: "input", Rows: 1, Bytes: int64(len(data))}
-		merged, err := Merge(t.Context(), Config{Files: files, Schema: s}, []format.DataFile{input}, nil)
+		merged, err := Merge(t.Context(), Config{Files: files, Schema: s}, []format.DataFile{input})
 		if err == nil && (len(merged) != 1 || merged[0].Rows != 1) {
 			t.Errorf("got %+v", merged)
 		}

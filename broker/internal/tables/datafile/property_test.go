@@ -231,7 +231,7 @@ func TestRandomTypesSurviveWriteAndMerge(t *testing.T) {
 				}
 				versions = append(versions, g.next(latest, 4))
 			}
-			merged, err := Merge(t.Context(), cfg, inputs, nil)
+			merged, err := Merge(t.Context(), cfg, inputs)
 			check(t, err)
 			checkRows(t, cfg.Schema, files.rows(t, merged), all)
 			if cfg.FileBytes == 0 && len(merged) != 1 {

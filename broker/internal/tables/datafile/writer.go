@@ -43,6 +43,15 @@ type Config struct {
 	MemoryBytes, FileBytes int64
 	// TableUUID gives the files their format.FileTag.
 	TableUUID string
+	// Pace, if it is not nil, is called after each piece of work on a file, and may block.
+	Pace func(context.Context) error
+}
+
+func (c *Config) pace(ctx context.Context) error {
+	if c.Pace == nil {
+		return ctx.Err()
+	}
+	return c.Pace(ctx)
 }
 
 // Writer writes rows to Parquet files, by partition. It is not safe for concurrent use.
@@ -123,7 +132,8 @@ type Row struct {
 	Error string
 }
 
-// Write copies the row. It may upload a file. It fails only if an upload fails; the Writer is then unusable.
+// Write copies the row. It may upload a file. It fails only if an upload or Config.Pace fails, and the Writer is then
+// unusable.
 func (w *Writer) Write(ctx context.Context, row Row) error {
 	if w.err == nil {
 		w.err = w.write(ctx, &row)
@@ -219,7 +229,7 @@ func (w *Writer) flush(ctx context.Context, p *partition) error {
 			return err
 		}
 	}
-	if err := w.addGroup(p); err != nil {
+	if err := w.addGroup(ctx, p); err != nil {
 		return err
 	}
 	if p.file.data.size >= w.budget.fileBytes {
@@ -228,7 +238,7 @@ func (w *Writer) flush(ctx context.Context, p *partition) error {
 	return nil
 }
 
-func (w *Writer) addGroup(p *partition) error {
+func (w *Writer) addGroup(ctx context.Context, p *partition) error {
 	if p.cells.rows == 0 {
 		return nil
 	}
@@ -240,17 +250,16 @@ func (w *Writer) addGroup(p *partition) error {
 		p.file = newFile(w.layout)
 		w.open = append(w.open, p)
 	}
-	return p.file.addGroup(cells.rows, func(c *columnWriter) error {
+	return p.file.addGroup(ctx, &w.cfg, cells.rows, func(c *columnWriter) {
 		for i := range cells.blocks {
 			c.addCells(cells.blocks[i].leaf(c.leaf.first))
 		}
-		return nil
 	})
 }
 
 // finish uploads all rows of a partition, and forgets it.
 func (w *Writer) finish(ctx context.Context, p *partition) error {
-	if err := w.addGroup(p); err != nil {
+	if err := w.addGroup(ctx, p); err != nil {
 		return err
 	}
 	uploaded, err := p.file.upload(ctx, &w.cfg, w.partitioner.values(p.key))

@@ -173,7 +173,7 @@ func TestStatistics(t *testing.T) {
 	} {
 		cfg := Config{Files: newTestFiles(), Schema: evolve(t, columns.Base(), c.typ)}
 		written := writeValues(t, cfg, c.typ, c.values...)
-		merged, err := Merge(t.Context(), cfg, written, nil)
+		merged, err := Merge(t.Context(), cfg, written)
 		check(t, err)
 		id := cfg.Schema.HighestFieldID()
 		for _, f := range append(written, merged...) {

@@ -144,9 +144,9 @@ func (c *compaction) merge(ctx context.Context, b batch) ([]format.DataFile, err
 	}
 	cfg := datafile.Config{
 		Files: c.cfg.Files, Schema: c.m.Schema(), Spec: spec, TableUUID: c.m.UUID,
-		MemoryBytes: c.cfg.MemoryBytes, FileBytes: c.cfg.FileBytes,
+		MemoryBytes: c.cfg.MemoryBytes, FileBytes: c.cfg.FileBytes, Pace: c.cfg.Pace,
 	}
-	outputs, err := datafile.Merge(ctx, cfg, inputs, c.cfg.pace)
+	outputs, err := datafile.Merge(ctx, cfg, inputs)
 	if err == nil && len(outputs) >= len(inputs) {
 		// Committing them would only lead to the same merge again.
 		return nil, fmt.Errorf("the result has %d files, because the memory allows no larger ones", len(outputs))
