@@ -128,8 +128,11 @@ func (*Module) State() module.State { return module.State{} }
 // CheckCut accepts every cut. A restored cluster continues no table without comparing it with the logs.
 func (*Module) CheckCut(_, _ *metadata.State) error { return nil }
 
-// AdaptCopy leaves the copy without a table.
-func (*Module) AdaptCopy(c module.Copy) { delete(c.Settings, settings.ModeKey) }
+// AdaptCopy leaves the copy without a table, and without a table's name that its owner may not be allowed to give.
+func (*Module) AdaptCopy(c module.Copy) {
+	delete(c.Settings, settings.ModeKey)
+	delete(c.Settings, settings.TableNameKey)
+}
 
 // Copier is nil. An external table says itself how far it is, and a built-in one belongs to its cluster.
 func (*Module) Copier() module.Copier { return nil }
