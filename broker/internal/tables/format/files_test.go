@@ -83,9 +83,10 @@ func TestCreateMeetsItsOwnObject(t *testing.T) {
 }
 
 func TestOwnNames(t *testing.T) {
+	tag := TagOf(NewUUID())
 	for _, folder := range []string{"data", "metadata"} {
-		uri := NewURI("s3://b/t", folder, ".avro")
-		if !IsOwn(uri) || uri == NewURI("s3://b/t", folder, ".avro") || objectstore.CheckName(uri[5:]) != nil {
+		uri := tag.NewURI("s3://b/t", folder, ".avro")
+		if !IsOwn(uri) || uri == tag.NewURI("s3://b/t", folder, ".avro") || objectstore.CheckName(uri[5:]) != nil {
 			t.Errorf("got %s", uri)
 		}
 		for _, other := range []string{uri + "/x", "s3://b/t/" + folder + "/" + ownMark + NewUUID()[8:] + ".avro"} {
@@ -95,7 +96,7 @@ func TestOwnNames(t *testing.T) {
 		}
 	}
 	seaweedFS := regexp.MustCompile(`/metadata/[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\.avro$`)
-	if uri := NewURI("s3://b/t", "metadata", ".avro"); !seaweedFS.MatchString(uri) {
+	if uri := tag.NewURI("s3://b/t", "metadata", ".avro"); !seaweedFS.MatchString(uri) {
 		t.Errorf("a table bucket would refuse %s", uri)
 	}
 }

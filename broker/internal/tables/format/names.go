@@ -59,11 +59,6 @@ func (t FileTag) Marks(uri string) bool {
 	return match != nil && match[1] == t.prefix
 }
 
-// NewURI is FileTag.NewURI for a file that belongs to no table, so that maintenance never deletes it.
-func NewURI(location, folder, suffix string) string {
-	return TagOf(NewUUID()).NewURI(location, folder, suffix)
-}
-
 // IsOwn reports whether Flotilla has written a file, for whichever table.
 func IsOwn(uri string) bool { return ownName.MatchString(uri) }
 

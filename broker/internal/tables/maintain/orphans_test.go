@@ -99,7 +99,7 @@ func TestAFileWithoutTheTagIsMergedAndStays(t *testing.T) {
 	tb := newTable(t, "")
 	files := tb.write(1)
 	data := must(format.ReadFile(t.Context(), tb.fs, files[0].URI, files[0].Bytes))
-	files[0].URI = format.NewURI(tb.fs.Location(), "data", ".parquet")
+	files[0].URI = format.TagOf(format.NewUUID()).NewURI(tb.fs.Location(), "data", ".parquet")
 	must(0, tb.fs.Create(t.Context(), files[0].URI, data))
 	tb.add(files)
 	tagged := tb.append(1)[0].URI

@@ -70,7 +70,8 @@ func (tb *table) commit(updates []format.Update) {
 
 func (tb *table) file(partition map[int][]byte) format.DataFile {
 	return format.DataFile{
-		URI: format.NewURI(tb.m.Location, "data", ".parquet"), Rows: 10, Bytes: 100, SpecID: tb.m.DefaultSpecID,
+		URI:  format.TagOf(tb.m.UUID).NewURI(tb.m.Location, "data", ".parquet"),
+		Rows: 10, Bytes: 100, SpecID: tb.m.DefaultSpecID,
 		Partition: partition,
 	}
 }

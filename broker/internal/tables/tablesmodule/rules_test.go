@@ -116,7 +116,8 @@ func (w *world) commit(next ...record.Offset) {
 	location := "s3://lake/orders"
 	if !w.base.external {
 		location = w.base.parent + "/uuid"
-		w.must(func(v *view) error { return v.swap(v.table.Pointer, format.NewURI(location, "metadata", ".json")) })
+		next := format.TagOf(format.NewUUID()).NewURI(location, "metadata", ".json")
+		w.must(func(v *view) error { return v.swap(v.table.Pointer, next) })
 	}
 	w.publish(commit.Progress{TableUUID: "uuid", Location: location, Next: next, Rows: int64(next[0])}, true)
 }
@@ -558,14 +559,5 @@ func TestARefusedNamePointsToTheSetting(t *testing.T) {
 	_, err := e.Load(t.Context())
 	if !errors.Is(err, format.ErrNoTable) || !strings.Contains(err.Error(), settings.TableNameKey) {
 		t.Fatalf("got %v", err)
-	}
-}
-
-func TestSharesLocation(t *testing.T) {
-	s := &snapshot{entries: map[string]state.Entry{
-		"orders": {Value: state.Table{External: true, TableUUID: "one", Location: "s3a://lake/t/"}}}}
-	if !s.sharesLocation("two", "s3://lake/t") || s.sharesLocation("one", "s3://lake/t") ||
-		s.sharesLocation("two", "s3://lake/t/inner") {
-		t.Fatal("only another table at the same location shares it")
 	}
 }

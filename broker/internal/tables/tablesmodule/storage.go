@@ -64,17 +64,6 @@ func isBelow(parent, uri string) bool {
 	return err == nil
 }
 
-// sharesLocation reports whether an external table with another UUID has a location.
-func (s *snapshot) sharesLocation(tableUUID, location string) bool {
-	spelling := func(uri string) string { return format.Canonical(strings.TrimRight(uri, "/")) }
-	for _, e := range s.entries {
-		if t := &e.Value; t.External && t.TableUUID != tableUUID && spelling(t.Location) == spelling(location) {
-			return true
-		}
-	}
-	return false
-}
-
 // opener returns the function that opens the location of a view's table.
 func (m *Module) opener(v *view) func(location string) (format.Files, error) {
 	clusterID, topic := v.clusterID, v.name
