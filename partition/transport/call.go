@@ -70,11 +70,31 @@ func (t *Transport) call(ctx context.Context, to raft.ServerAddress, m Method, p
 	if to == t.cfg.Local {
 		return t.callLocal(ctx, m, payload)
 	}
-	c, err := t.connTo(to, purposeCall, ctx.Done())
+	var result []byte
+	cl := newCall(kindCallReply, &result)
+	c, err := t.registerCall(ctx, to, cl)
 	if err != nil {
+		cl.free()
 		return nil, err
 	}
-	return c.call(ctx, m, payload)
+	err = c.call(ctx, cl, m, payload)
+	return result, err
+}
+
+// registerCall returns the connection on which it has registered the call. If the connection has just ended, nothing
+// was sent on it, so a new one is tried once.
+func (t *Transport) registerCall(ctx context.Context, to raft.ServerAddress, cl *call) (*conn, error) {
+	for attempt := 1; ; attempt++ {
+		c, err := t.connTo(to, purposeCall, ctx.Done())
+		if err != nil {
+			return nil, err
+		}
+		err = c.register(cl, 0)
+		if err == nil || attempt == 2 {
+			return c, err
+		}
+		t.peer(to).lost(c)
+	}
 }
 
 func (t *Transport) callLocal(ctx context.Context, m Method, payload []byte) ([]byte, error) {
@@ -92,25 +112,20 @@ func (t *Transport) callLocal(ctx context.Context, m Method, payload []byte) ([]
 	return result, nil
 }
 
-func (c *conn) call(ctx context.Context, m Method, payload []byte) ([]byte, error) {
-	var result []byte
-	cl := newCall(kindCallReply, &result)
-	if err := c.register(cl, 0); err != nil {
-		cl.free()
-		return nil, err
-	}
+// call sends the request of a registered call, and waits for the reply.
+func (c *conn) call(ctx context.Context, cl *call, m Method, payload []byte) error {
 	id := cl.id
 	f := bytesFrame(header{kind: kindCall, code: uint16(m), budgetMs: budget(ctx), id: id}, payload)
 	if err := c.send(f, ctx.Done()); err != nil {
 		c.abandon(cl)
 		cl.free()
-		return nil, err
+		return err
 	}
 	err := c.wait(cl, ctx.Done(), errStopped)
 	if err == errStopped {
 		c.post(emptyFrame(header{kind: kindCancel, id: id}))
 	}
-	return result, err
+	return err
 }
 
 // budget is what is left of the caller's time, in ms; 0 means no limit.

@@ -258,6 +258,26 @@ func stays(t *testing.T, a, b *Transport, begun *atomic.Bool, want int32) {
 	}
 }
 
+// A connection ends before its peer forgets it. A call that finds it in between has sent nothing, and must not fail.
+func TestCallReplacesEndedConnection(t *testing.T) {
+	f := newFleet(t)
+	a, b := f.start("1"), f.start("2")
+	b.Handle(1, func(_ context.Context, _ raft.ServerAddress, p []byte) ([]byte, error) { return p, nil })
+	ended, err := a.connTo("2", purposeCall, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ended.failIdle(errGreetAgain)
+	p := a.peer("2")
+	p.mu.Lock()
+	p.lines[purposeCall].conn = ended
+	p.mu.Unlock()
+	got, err := a.Call(testContext(t), "2", 1, []byte("x"))
+	if string(got) != "x" || err != nil {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
 func TestCall(t *testing.T) {
 	f := newFleet(t)
 	a, b := f.start("1"), f.start("2", func(c *Config) { c.MaxFrameBytes = 1 << 20 })
