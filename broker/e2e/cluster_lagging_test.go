@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"testing"
@@ -234,6 +235,13 @@ func TestChangesCountAtAllBrokers(t *testing.T) {
 		t.Fatal(err)
 	}
 	ahead, behind := quorum.Leader, quorum.Leader%3+1
+	// A command of the controller after a barrier would hold the lagging broker back until the change stops waiting.
+	c.Eventually("the end of the first rebalance", func() error {
+		if inside(c.Broker(ahead)).Route.Metadata.Latest().Rebalance {
+			return errors.New("it is still requested")
+		}
+		return nil
+	})
 	for name, run := range changesInTurn {
 		t.Run(name, func(t *testing.T) {
 			defer l.set(api.NoBroker)

@@ -2,6 +2,7 @@ package route
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/partition/transport"
 )
 
 // SyncMethod asks a broker to bring its metadata up to date, and to hand the settings to its replicas. The answer says
@@ -104,11 +106,21 @@ func (r *Router) syncAll(ctx context.Context) (struct{}, error) {
 			continue
 		}
 		wg.Go(func() {
-			if knows, err := SyncMethod.Call(ctx, r.Peers, metadata.ServerAddress(id), struct{}{}); !knows {
+			knows, err := r.syncAt(ctx, id)
+			if !knows {
 				r.Logger.Info("a broker may not have applied a metadata change yet", "broker", id, "error", err)
 			}
 		})
 	}
 	wg.Wait()
 	return struct{}{}, nil
+}
+
+// syncAt repeats the call once if its connection was lost, because the broker may still serve clients.
+func (r *Router) syncAt(ctx context.Context, id api.BrokerID) (bool, error) {
+	knows, err := SyncMethod.Call(ctx, r.Peers, metadata.ServerAddress(id), struct{}{})
+	if errors.Is(err, transport.ErrConnLost) {
+		return SyncMethod.Call(ctx, r.Peers, metadata.ServerAddress(id), struct{}{})
+	}
+	return knows, err
 }

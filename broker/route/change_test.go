@@ -1,6 +1,8 @@
 package route
 
 import (
+	"context"
+	"errors"
 	"net"
 	"path/filepath"
 	"testing"
@@ -10,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/partition/transport"
 )
@@ -57,5 +60,32 @@ func TestChangeByFillsState(t *testing.T) {
 	})
 	if err != nil || seen.Topics == nil || seen.GroupSettings["g"] == nil {
 		t.Errorf("the plan saw %+v, error %v", seen, err)
+	}
+}
+
+// failingPeers fails the calls with its errors, one after the other.
+type failingPeers struct {
+	calls.Peers
+	errs []error
+}
+
+func (p *failingPeers) Call(context.Context, raft.ServerAddress, transport.Method, []byte) ([]byte, error) {
+	err := p.errs[0]
+	p.errs = p.errs[1:]
+	return nil, err
+}
+
+func TestSyncIsRepeatedOnceAfterLostConnection(t *testing.T) {
+	for _, errs := range [][]error{
+		{transport.ErrUnreachable},
+		{transport.ErrConnLost, transport.ErrUnreachable},
+		{transport.ErrConnLost, transport.ErrConnLost},
+	} {
+		peers := &failingPeers{errs: errs}
+		r := &Router{Config: Config{Peers: peers}}
+		_, err := r.syncAt(t.Context(), 2)
+		if !errors.Is(err, errs[len(errs)-1]) || len(peers.errs) > 0 {
+			t.Errorf("with the errors %v: got %v, and %d calls too few", errs, err, len(peers.errs))
+		}
 	}
 }
