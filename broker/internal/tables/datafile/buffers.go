@@ -1,7 +1,6 @@
 package datafile
 
 import (
-	"bytes"
 	"errors"
 	"io"
 	"sync"
@@ -85,7 +84,17 @@ func (p *pages) Seek(offset int64, whence int) (int64, error) {
 	return 0, nil
 }
 
-func (b *buffer) join() []byte { return bytes.Join(b.chunks, nil) }
+// join copies the chunks into one slice. It calls pace after each, because a whole file takes tens of milliseconds.
+func (b *buffer) join(pace func() error) ([]byte, error) {
+	all := make([]byte, 0, b.size)
+	for _, chunk := range b.chunks {
+		all = append(all, chunk...)
+		if err := pace(); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
 
 // codec is zstd with a window of one block. The encoders of parquet-go take 16 MiB each for their window.
 type codec struct {

@@ -67,7 +67,10 @@ func (f *file) upload(ctx context.Context, cfg *Config, partition map[int][]byte
 	if err := f.writer.Close(); err != nil {
 		return format.DataFile{}, fmt.Errorf("write a footer: %w", err)
 	}
-	data := f.data.join()
+	data, err := f.data.join(func() error { return cfg.pace(ctx) })
+	if err != nil {
+		return format.DataFile{}, err
+	}
 	f.writer, f.data = nil, buffer{}
 	out := format.DataFile{
 		URI:  format.TagOf(cfg.TableUUID).NewURI(cfg.Files.Location(), "data", ".parquet"),

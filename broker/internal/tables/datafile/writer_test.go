@@ -2,6 +2,7 @@ package datafile
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -403,4 +404,38 @@ func BenchmarkWrite(b *testing.B) {
 	}
 	_, err := w.Close(b.Context())
 	check(b, err)
+}
+
+func TestClosingAFileIsPaced(t *testing.T) {
+	const rows, rowBytes = 1024, 1024
+	paces := 0
+	w, err := NewWriter(Config{Files: newTestFiles(), Schema: columns.Base(), Pace: func(context.Context) error {
+		paces++
+		return nil
+	}})
+	check(t, err)
+	random := rand.New(rand.NewPCG(1, 2))
+	for range rows {
+		check(t, w.Write(t.Context(), Row{Record: &record.Record{Value: randomBytes(random, rowBytes)}}))
+	}
+	_, err = w.Close(t.Context())
+	check(t, err)
+	if least := rows * rowBytes / (2 * batchBytes); paces < least {
+		t.Errorf("Pace was called %d times, want at least %d", paces, least)
+	}
+}
+
+func TestJoinIsPacedAfterEachChunk(t *testing.T) {
+	b := buffer{chunks: [][]byte{[]byte("a"), []byte("bc")}, size: 3}
+	paces := 0
+	got, err := b.join(func() error {
+		paces++
+		return nil
+	})
+	if string(got) != "abc" || err != nil || paces != 2 {
+		t.Errorf("got %q and %v after %d calls", got, err, paces)
+	}
+	if _, err := b.join(func() error { return context.Canceled }); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v", err)
+	}
 }
