@@ -109,6 +109,7 @@ func (tr *Trace) Translate(t *tenancy.Translator) {
 	}
 	tenancy.TranslateEach(t, &tr.Readers, func(p *Progress) {
 		p.Kind.translateName(t, &p.Name)
+		t.Text(&p.Reason)
 		t.Text(&p.Holder.User)
 		if p.DeadLetter != nil {
 			p.DeadLetter = new(*p.DeadLetter)

@@ -28,7 +28,7 @@ func (v *view) obstacle() (_ tables.State, reason string) {
 	case !hasTable(v.topic):
 		return tables.Detached, v.reasonDetached()
 	case t != nil && t.Stopped != "":
-		return tables.Stopped, t.Stopped
+		return tables.Stopped, v.qualifyCommands(t.Stopped)
 	case t != nil && t.Paused:
 		return tables.Paused, "the table was paused as a reader of its topic: continue with " + v.command("resume")
 	case v.parent == "":

@@ -75,7 +75,6 @@ func (m *Module) describe(v *view, caller tenancy.Key) tables.Table {
 		out.Name = externalName(v.name, v.wantedName())
 	}
 	out.State, out.Reason = v.condition()
-	out.Reason = v.qualifyCommands(out.Reason)
 	if t := v.table; t != nil {
 		out.Exists = v.isLoadable() || v.external && t.External && t.Exists()
 		out.Location, out.Rows, out.ErrorRows, out.Missed = t.Location, t.Rows, t.ErrorRows, t.Missed

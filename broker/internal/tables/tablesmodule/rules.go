@@ -171,15 +171,16 @@ func (v *view) reasonIncomplete() string {
 		"with %s", v.table.Replaces, v.command("drop"))
 }
 
+// command has the topic's stored name. Without the tenant's prefix, an operator's command would reach the default
+// tenant's table. The prefix is removed again for the users of the tenant.
 func (v *view) command(verb string) string {
-	return fmt.Sprintf("'flotilla table %s %s'", verb, tenancy.Local(v.name))
+	return fmt.Sprintf("'flotilla table %s %s'", verb, v.name)
 }
 
-// qualifyCommands gives the commands in a text the topic's stored name. Without the tenant's prefix, an operator's
-// command would reach the default tenant's table. The prefix is removed again for the users of the tenant.
+// qualifyCommands gives the commands in a text of the object their tenant's prefix back.
 func (v *view) qualifyCommands(text string) string {
 	for _, verb := range []string{"drop", "resume"} {
-		text = strings.ReplaceAll(text, v.command(verb), fmt.Sprintf("'flotilla table %s %s'", verb, v.name))
+		text = strings.ReplaceAll(text, tenancy.Of(v.name).LocalText(v.command(verb)), v.command(verb))
 	}
 	return text
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/internal/tables"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/commit"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/format"
@@ -539,7 +540,8 @@ func TestCommandsNameATenantsTableForOperators(t *testing.T) {
 	if err == nil {
 		t.Fatal("the table of an earlier topic was resumed")
 	}
-	for _, text := range []string{err.Error(), (&Module{}).describe(w.view(), tenancy.Default).Reason} {
+	described := (&Module{}).describe(w.view(), tenancy.Default)
+	for _, text := range []string{err.Error(), described.Reason, w.view().warning()} {
 		if !strings.Contains(text, "'flotilla table drop "+w.base.name+"'") {
 			t.Errorf("an operator gets %q", text)
 		}
@@ -559,5 +561,13 @@ func TestARefusedNamePointsToTheSetting(t *testing.T) {
 	_, err := e.Load(t.Context())
 	if !errors.Is(err, format.ErrNoTable) || !strings.Contains(err.Error(), settings.TableNameKey) {
 		t.Fatalf("got %v", err)
+	}
+}
+
+func TestACopyHasNeitherTableNorName(t *testing.T) {
+	set := map[string]string{settings.ModeKey: "raw", settings.TableNameKey: "sales.orders", "retention.ms": "1"}
+	new(Module).AdaptCopy(module.Copy{Settings: set})
+	if len(set) != 1 || set["retention.ms"] != "1" {
+		t.Errorf("the copy has the settings %v", set)
 	}
 }
