@@ -2,12 +2,15 @@ package tables
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/columns"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/format"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/settings"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/snapshots"
@@ -62,5 +65,32 @@ func TestADropLeavesTheFilesOfAnotherTableAtTheLocation(t *testing.T) {
 	s.awaitEqual("t", 3) // The new table begins once the removal has ended.
 	if got := s.stored(location); !slices.Equal(got, []string{others}) {
 		t.Errorf("the location has %q, want only %s", got, others)
+	}
+}
+
+func TestARetriedDropDeletesItsFilesAfterTheNameIsTaken(t *testing.T) {
+	t.Parallel()
+	w := externalCatalog(t)
+	entry := w.catalog.Table(broker.DefaultIcebergNamespace, "t")
+	// Another program takes the name between the drop and its lost answer.
+	front := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodDelete {
+			w.catalog.ServeHTTP(out, r)
+			return
+		}
+		w.catalog.ServeHTTP(httptest.NewRecorder(), r)
+		if _, err := entry.Create(r.Context(), format.Definition{Schema: columns.Base()}); err != nil {
+			t.Error(err)
+		}
+		out.WriteHeader(http.StatusInternalServerError)
+	}))
+	t.Cleanup(front.Close)
+	s := start(t, w, 1, func(cfg *broker.Config) { cfg.Iceberg.Catalog = front.URL })
+	location := s.createFilled("t").Location
+	s.set("t", settings.ModeKey, "off")
+	s.must(s.admin.DropTable(t.Context(), "t", false))
+	s.awaitPurged(location)
+	if got := s.mustMetadata("t"); got.Location == location {
+		t.Errorf("the catalog still has the dropped table at %s", location)
 	}
 }
