@@ -3,10 +3,12 @@ package e2e
 import (
 	"crypto/tls"
 	"fmt"
+	"io"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -45,24 +47,33 @@ func TestAuditExplainsRefusedConnections(t *testing.T) {
 			}
 		}
 	})
-	send := func(protocol, greeting string) {
-		conn, err := tls.Dial("tcp", s.Broker(1).Addr(protocol), s.userTLS)
-		s.must(err)
-		t.Cleanup(func() { _ = conn.Close() })
-		_, err = conn.Write([]byte(greeting))
-		s.must(err)
-	}
-	openVHost := func(vhost string, config *tls.Config, login amqp091.Authentication) {
-		conn, err := amqp091.DialConfig("amqps://"+s.Broker(1).Addr("amqp"),
-			amqp091.Config{Vhost: vhost, TLSClientConfig: config.Clone(), SASL: []amqp091.Authentication{login}})
-		if err == nil {
-			_ = conn.Close()
-			t.Fatalf("the connection to the virtual host %s was accepted", vhost)
+	// An attempt is repeated until its refusal is logged, because it may also fail by a timeout.
+	type attempt func()
+	send := func(protocol, greeting string) attempt {
+		return func() {
+			conn, err := tls.Dial("tcp", s.Broker(1).Addr(protocol), s.userTLS)
+			s.must(err)
+			defer conn.Close()
+			_, err = conn.Write([]byte(greeting))
+			s.must(err)
+			s.must(conn.SetReadDeadline(time.Now().Add(5 * time.Second)))
+			_, _ = io.Copy(io.Discard, conn)
 		}
 	}
-	expect := func(listener, principal, outcome, on, reason string) {
+	openVHost := func(vhost string, config *tls.Config, login amqp091.Authentication) attempt {
+		return func() {
+			conn, err := amqp091.DialConfig("amqps://"+s.Broker(1).Addr("amqp"),
+				amqp091.Config{Vhost: vhost, TLSClientConfig: config.Clone(), SASL: []amqp091.Authentication{login}})
+			if err == nil {
+				_ = conn.Close()
+				t.Fatalf("the connection to the virtual host %s was accepted", vhost)
+			}
+		}
+	}
+	expect := func(try attempt, listener, principal, outcome, on, reason string) {
 		t.Helper()
 		s.Eventually("a refusal on "+listener+" with "+reason, func() error {
+			try()
 			events, err := auditLog(path)
 			found := slices.ContainsFunc(events, func(e audit.Event) bool {
 				got := []string{string(e.Kind), e.Action, e.Host, e.Listener, e.Principal, e.Outcome, strings.Join(e.On, ",")}
@@ -76,30 +87,36 @@ func TestAuditExplainsRefusedConnections(t *testing.T) {
 		})
 	}
 
-	openVHost("/", s.userTLS, &amqp091.PlainAuth{Username: "ada", Password: adaPassword})
-	expect("AMQP", "User:ada", "REFUSED", "vhost /", "no permission and no ACL")
-	openVHost("missing", s.adminTLS, &amqp091.ExternalAuth{})
-	expect("AMQP", "User:broker-1", "NOT_FOUND", "vhost missing", "not found")
-	send("stomp", "CONNECT\naccept-version:1.2\nlogin:ada\npasscode:"+adaPassword+"\n\n\x00")
-	expect("STOMP", "User:ada", "REFUSED", "vhost /", "no permission and no ACL")
-	send("mqtt", mqttConnectPacket("kitchen", "ada", adaPassword))
-	expect("MQTT", "User:ada", "REFUSED", "mqtt-session kitchen", "may not use any MQTT topic")
+	expect(openVHost("/", s.userTLS, &amqp091.PlainAuth{Username: "ada", Password: adaPassword}),
+		"AMQP", "User:ada", "REFUSED", "vhost /", "no permission and no ACL")
+	expect(openVHost("missing", s.adminTLS, &amqp091.ExternalAuth{}),
+		"AMQP", "User:broker-1", "NOT_FOUND", "vhost missing", "not found")
+	expect(send("stomp", "CONNECT\naccept-version:1.2\nlogin:ada\npasscode:"+adaPassword+"\n\n\x00"),
+		"STOMP", "User:ada", "REFUSED", "vhost /", "no permission and no ACL")
+	expect(send("mqtt", mqttConnectPacket("kitchen", "ada", adaPassword)),
+		"MQTT", "User:ada", "REFUSED", "mqtt-session kitchen", "may not use any MQTT topic")
 
 	const amqp10WithoutSASL = "AMQP\x00\x01\x00\x00"
 	const pulsarConnect = "\x00\x00\x00\x0d\x00\x00\x00\x09" + "\x08\x02\x12\x05\x0a\x01x\x20\x0f"
-	send("amqp", amqp10WithoutSASL)
-	send("mqtt", mqttConnectPacket("hall"))
-	send("pulsar", pulsarConnect)
 	kafka, err := kgo.NewClient(kgo.SeedBrokers(s.Broker(1).KafkaAddr()), kgo.DialTLSConfig(s.userTLS))
 	s.must(err)
 	defer kafka.Close()
-	if _, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), kafka.SeedBrokers()[0]); err == nil {
-		t.Error("a Kafka client without credentials got metadata")
-	}
-	if _, err := newClient(t, s.Cluster, client.WithTLS(s.userTLS)).Admin().ListTopics(t.Context(), false); err == nil {
-		t.Error("a gRPC client without credentials listed topics")
-	}
-	for _, listener := range []string{"AMQP", "MQTT", "PULSAR", api.DefaultKafkaListener, api.GRPCListener} {
-		expect(listener, "", api.CodeAuthenticationFailed.String(), "", "no certificate")
+	admin := newClient(t, s.Cluster, client.WithTLS(s.userTLS)).Admin()
+	for listener, try := range map[string]attempt{
+		"AMQP":   send("amqp", amqp10WithoutSASL),
+		"MQTT":   send("mqtt", mqttConnectPacket("hall")),
+		"PULSAR": send("pulsar", pulsarConnect),
+		api.DefaultKafkaListener: func() {
+			if _, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), kafka.SeedBrokers()[0]); err == nil {
+				t.Fatal("a Kafka client without credentials got metadata")
+			}
+		},
+		api.GRPCListener: func() {
+			if _, err := admin.ListTopics(t.Context(), false); err == nil {
+				t.Fatal("a gRPC client without credentials listed topics")
+			}
+		},
+	} {
+		expect(try, listener, "", api.CodeAuthenticationFailed.String(), "", "no certificate")
 	}
 }

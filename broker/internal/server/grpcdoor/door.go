@@ -97,7 +97,8 @@ func (d *Door) Admit(ctx context.Context, method string) (context.Context, api.S
 	if err := d.passGate(ctx, method, c.Principal); err != nil {
 		return nil, session, d.Status(err)
 	}
-	if headers := metadata.ValueFromIncomingContext(ctx, "authorization"); len(headers) > 0 && d.Gate.IsOpen() {
+	headers := metadata.ValueFromIncomingContext(ctx, "authorization")
+	if len(headers) > 0 && d.Gate.IsOpen() {
 		var err error
 		if session, err = d.logIn(api.WithListener(ctx, d.Listener), c.Host, headers[0]); err != nil {
 			return nil, session, d.Status(err)
@@ -107,7 +108,11 @@ func (d *Door) Admit(ctx context.Context, method string) (context.Context, api.S
 		ctx = api.WithSession(ctx, session)
 	}
 	if c.Principal == (api.Principal{}) && !strings.HasPrefix(method, HealthService) {
-		server.ReportNoLogin(connOf(ctx), "the client has sent no token, no password and no certificate")
+		reason := "the client has sent no token, no password and no certificate"
+		if len(headers) > 0 {
+			reason = "the broker is starting, and accepts only certificates until it is ready"
+		}
+		server.ReportNoLogin(connOf(ctx), reason)
 		return nil, session, d.Status(api.Errorf(api.CodeAuthenticationFailed,
 			"authentication required: use a certificate, a user and password, or a token"))
 	}
