@@ -12,3 +12,10 @@ func EndAtFirstPart(ctx context.Context, of mq.Consumer) error {
 	c.cancel()
 	return c.awaitEnd(ctx)
 }
+
+// WrapStore replaces the store of a consumer's queue, which must have its home at the consumer's broker and be idle.
+func WrapStore(of mq.Consumer, wrap func(mq.Store) mq.Store) {
+	p := of.(*consumer).p
+	h := lookup(p.d, p.d.homes, p.queue.ID)
+	h.do(func() { h.store = wrap(h.store) })
+}

@@ -106,8 +106,12 @@ func (h *home) enrol(m *member) {
 	if m.info.Sole && !single {
 		h.contenders = append(h.contenders, m)
 	}
-	m.announce()
 	h.refresh(m)
+	if t := h.taking; m.index >= 0 && t != nil && t.wait && t.plan != nil {
+		t.joined = append(t.joined, m) // the plan is outdated now, so deliver cancels the Take
+		return
+	}
+	m.announce()
 }
 
 // end stops the deliveries to a member. It keeps its messages.
