@@ -180,10 +180,10 @@ func (r *remover) removeExternal(ctx context.Context, e *catalog.Entry[state.Rem
 		return err
 	case ownerOf(t.Metadata) != of.Owner || of.TableUUID != "" && of.TableUUID != t.Metadata.UUID:
 		r.log.Warn("the catalog keeps the table of a dropped name, because it is not this topic's", "topic", of.Topic)
-		// An earlier attempt may have dropped this topic's table, and left its files.
 		if of.TableUUID == t.Metadata.UUID {
 			return nil
 		}
+		// An earlier attempt may have dropped this topic's table and left its files, so the removal goes on.
 	default:
 		of.Location, of.TableUUID = t.Metadata.Location, t.Metadata.UUID
 		if err := r.store(ctx, e); err != nil {
