@@ -26,7 +26,6 @@ type take struct {
 	getters      []*member // whom it is for; none if it is for the consumers
 	drains       []drainer // those that end if it finds nothing
 	plan         *plan     // nil unless the queue is selective
-	joined       []*member // consumers without a seat in the plan, which get their answer when the Take ends
 	wait         bool
 	ctx          context.Context
 	cancel       context.CancelFunc
@@ -183,7 +182,6 @@ func (h *home) runTakes(next *take) {
 		}
 		t.cancel()
 		h.do(func() {
-			t.announceJoined()
 			if h.rewind && t.getters == nil {
 				h.giveBack(mq.Return, tokensOf(taken))
 			} else if err == nil {
@@ -192,16 +190,6 @@ func (h *home) runTakes(next *take) {
 			next = h.nextTake()
 		})
 		close(t.done)
-	}
-}
-
-// announceJoined answers the consumers that have registered during the Take. A cancelled Take may still pick messages,
-// so after an earlier answer, what a client sends next could bypass its new consumer.
-func (t *take) announceJoined() {
-	for _, m := range t.joined {
-		if m.phase == consuming {
-			m.announce()
-		}
 	}
 }
 

@@ -57,8 +57,7 @@
 //     consumers, because those messages may have to go first.
 //  7. A member gets a message only within its prefetch count and its credit (credit.go). Its window of bytes may be
 //     exceeded by one Take, so the proxy also checks the broker's memory when a delivery arrives (window.go).
-//  8. A new consumer that can take messages gets its answer only after a waiting Take with an earlier plan has ended.
-//     It therefore competes for the messages that are published after that answer.
+//  8. Once the home knows that a new consumer can take messages, no earlier plan picks a message that arrives later.
 //
 // # Goroutines
 //

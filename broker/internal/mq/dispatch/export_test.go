@@ -13,9 +13,17 @@ func EndAtFirstPart(ctx context.Context, of mq.Consumer) error {
 	return c.awaitEnd(ctx)
 }
 
-// WrapStore replaces the store of a consumer's queue, which must have its home at the consumer's broker and be idle.
-func WrapStore(of mq.Consumer, wrap func(mq.Store) mq.Store) {
-	p := of.(*consumer).p
-	h := lookup(p.d, p.d.homes, p.queue.ID)
-	h.do(func() { h.store = wrap(h.store) })
+// WrapStores applies wrap to the stores that a consumer's broker opens from now on. None may be opening.
+func WrapStores(of mq.Consumer, wrap func(mq.Store) mq.Store) {
+	d := of.(*consumer).p.d
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	open := d.cfg.Open
+	d.cfg.Open = func(ctx context.Context, q *mq.Queue) (mq.Store, error) {
+		store, err := open(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		return wrap(store), nil
+	}
 }

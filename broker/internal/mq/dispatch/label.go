@@ -19,6 +19,9 @@ type label struct {
 	refusedAt, rejectedBy uint64
 }
 
+// cutOffLabel marks a message that a plan has left to its successors without evaluating it.
+type cutOffLabel struct{ plan uint64 }
+
 // filterIDs is a comparable list, with 8 bytes for each ID.
 type filterIDs string
 

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sync/atomic"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/selector"
@@ -63,7 +64,9 @@ type seat struct {
 // plan assigns the messages of one Take to consumers. It is an mq.Picker that works on a copy of the roster, so the
 // store can call it without the home's mutex.
 type plan struct {
+	number     uint64 // home.plans
 	version    uint64 // of the roster
+	lowest     int32  // among the priorities of the seats
 	filters    []*filter
 	newest     uint64 // the highest ID among the filters of the seats
 	seats      map[*member]*seat
@@ -73,6 +76,8 @@ type plan struct {
 	recovering bool // the owners are not all known yet
 
 	stepsLeft int // of selectors; without any, the plan wants no more messages
+	// cutOff is the first offset that is left to the next plan. The home lowers it while the store uses the plan.
+	cutOff atomic.Int64
 
 	clock    *uint64 // home.refusals
 	turns    uint64
@@ -86,9 +91,11 @@ func (h *home) newPlan(members []*member) *plan {
 	p := &plan{
 		version: h.version, filters: slices.Collect(maps.Values(h.filters)), owners: h.owners, recovering: h.recovering(),
 		seats: make(map[*member]*seat, len(members)), byFilter: map[uint64][]*seat{}, turns: h.turns,
-		stepsLeft: math.MaxInt, clock: &h.refusals,
+		stepsLeft: math.MaxInt, clock: &h.refusals, lowest: math.MaxInt32,
 	}
 	h.plans++
+	p.number = h.plans
+	p.cutOff.Store(math.MaxInt64)
 	for _, m := range members {
 		if m.planned == 0 || m.planned != h.plans-1 {
 			m.unsureUntil = h.refusals
@@ -101,9 +108,21 @@ func (h *home) newPlan(members []*member) *plan {
 			p.plain = append(p.plain, s)
 		}
 		p.seats[m] = s
+		p.lowest = min(p.lowest, s.priority)
 	}
 	p.Reset()
 	return p
+}
+
+// cutOffPlan keeps later messages from the plan in use if a member that has become ready is new or has a higher
+// priority. Cancelling the Take is not enough, because the store finishes its pass over the log.
+func (h *home) cutOffPlan(m *member) {
+	if h.taking == nil || h.taking.plan == nil {
+		return
+	}
+	if p := h.taking.plan; m.planned == 0 || m.info.Priority > p.lowest {
+		p.cutOff.Store(min(p.cutOff.Load(), int64(h.replica.Offsets().Stable)))
+	}
 }
 
 func (p *plan) Reset() {
@@ -114,6 +133,9 @@ func (p *plan) Reset() {
 }
 
 func (p *plan) Wants(stored any) bool {
+	if stored == (cutOffLabel{p.number}) {
+		return false
+	}
 	l, ok := stored.(label)
 	return p.stepsLeft > 0 && (!ok || p.outdates(&l) || p.seatFor(&l) != nil)
 }
@@ -146,6 +168,9 @@ func (p *plan) evaluate(m *mq.Message, group groupID) label {
 }
 
 func (p *plan) Pick(offset int64, m *mq.Message) (bool, any) {
+	if offset >= p.cutOff.Load() {
+		return false, cutOffLabel{p.number}
+	}
 	group, closes := groupOf(m)
 	l := p.evaluate(m, group)
 	s := p.seatFor(&l)

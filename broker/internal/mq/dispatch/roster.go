@@ -106,11 +106,7 @@ func (h *home) enrol(m *member) {
 	if m.info.Sole && !single {
 		h.contenders = append(h.contenders, m)
 	}
-	h.refresh(m)
-	if t := h.taking; m.index >= 0 && t != nil && t.wait && t.plan != nil {
-		t.joined = append(t.joined, m) // the plan is outdated now, so deliver cancels the Take
-		return
-	}
+	h.refresh(m) // first, so that the client's next message is behind the cut-off of a plan in use
 	m.announce()
 }
 
@@ -148,6 +144,7 @@ func (h *home) refresh(m *member) {
 	}
 	if ready && m.index < 0 {
 		heap.Push(&h.ready, m)
+		h.cutOffPlan(m)
 	} else if !ready && m.index >= 0 {
 		heap.Remove(&h.ready, m.index)
 	}
