@@ -77,7 +77,7 @@ func (v *view) condition() (_ tables.State, reason string) {
 	case v.fenced:
 		return tables.Waiting, reasonFenced
 	case v.table.Problem != "":
-		return tables.Retrying, v.table.Problem
+		return tables.Retrying, v.qualifyCommands(v.table.Problem)
 	case !v.table.Exists():
 		return tables.Starting, ""
 	}

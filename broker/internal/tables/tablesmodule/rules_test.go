@@ -551,6 +551,14 @@ func TestCommandsNameATenantsTableForOperators(t *testing.T) {
 	}
 }
 
+func TestAProblemNamesATenantsTableForOperators(t *testing.T) {
+	w := newWorld(t, tenancy.NewKey("acme").Qualify("orders"), false)
+	w.commit(10)
+	command := w.view().command("resume")
+	w.publish(commit.Progress{Problem: "continue with " + command}, false)
+	w.expect(tables.Retrying, command)
+}
+
 type refusingCatalog struct{ format.Catalog }
 
 func (refusingCatalog) Load(context.Context) (*format.Table, error) { return nil, format.ErrNoTable }
