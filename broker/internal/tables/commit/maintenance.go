@@ -45,15 +45,18 @@ func (c *committer) maintain(ctx context.Context) {
 	switch {
 	case !now.Before(c.orphansAt):
 		task := func(ctx context.Context, cfg maintain.Config) error { return c.removeOrphans(ctx, cfg, now) }
-		if c.runTask(ctx, "removing orphan files", &c.orphanProblem, task) {
+		done := c.runTask(ctx, "removing orphan files", &c.orphanProblem, task)
+		if done {
 			c.orphansAt = c.nextOrphanTime(c.Now())
 		}
 	case c.expiryDue(now):
-		if c.runTask(ctx, "expiring snapshots", &c.expiryProblem, c.expire) {
+		done := c.runTask(ctx, "expiring snapshots", &c.expiryProblem, c.expire)
+		if done {
 			c.expireAt = c.Now().Add(c.MaintainEvery)
 		}
 	case !c.merged && !now.Before(c.mergeAt):
-		if c.runTask(ctx, "merging files", &c.mergeProblem, c.merge) {
+		done := c.runTask(ctx, "merging files", &c.mergeProblem, c.merge)
+		if done {
 			c.mergeAt = c.Now().Add(c.MaintainEvery)
 		}
 	}

@@ -25,7 +25,8 @@ func TestOnlyOldOwnOrphansAreRemoved(t *testing.T) {
 	if n := must(RemoveOrphans(t.Context(), tb.cfg, tb.Table, 100*time.Hour)); n != 0 || len(tb.fs.opened) != 0 {
 		t.Errorf("without an old file, %d files were deleted and %d read", n, len(tb.fs.opened))
 	}
-	if n, stored := tb.removeOrphans(), tb.stored(); n != 1 || stored[orphan] || !stored[foreign] {
+	n := tb.removeOrphans()
+	if stored := tb.stored(); n != 1 || stored[orphan] || !stored[foreign] {
 		t.Errorf("%d files were deleted, and these remain: %v", n, stored)
 	}
 	for uri, n := range tb.fs.opened {

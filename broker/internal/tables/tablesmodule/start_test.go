@@ -29,7 +29,8 @@ func TestAReplacementHasTheStartOfTheOriginal(t *testing.T) {
 		w.becomeCluster(cluster)
 		w.must(settle)
 		w.expect(tables.Starting)
-		if got := w.table(); !got.FromStart || !slices.Equal(got.Start, start) || w.must(settle) != 0 {
+		changes := w.must(settle)
+		if got := w.table(); !got.FromStart || !slices.Equal(got.Start, start) || changes != 0 {
 			t.Fatalf("the table of cluster %s is %+v", cluster, got)
 		}
 	}
