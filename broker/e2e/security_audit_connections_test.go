@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bufio"
 	"crypto/tls"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	amqp10 "github.com/Azure/go-amqp"
 	amqp091 "github.com/rabbitmq/amqp091-go"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,6 +19,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/audit"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
 	"github.com/flotilla-log/flotilla/client"
 )
 
@@ -35,13 +38,21 @@ func mqttConnectPacket(fields ...string) string {
 	return string(append([]byte{0x10, byte(len(body))}, body...))
 }
 
+func openWireGreeting(user, password string) string {
+	greeting := codec.Append(nil, codec.MaxVersion,
+		&codec.WireFormatInfo{Version: codec.MaxVersion, Options: codec.AppendMap(nil, nil, false)})
+	return string(codec.Append(greeting, codec.MaxVersion, &codec.ConnectionInfo{
+		ID: codec.ID{Type: codec.ConnectionID, Connection: "ID:1"}, ClientID: "till", User: user, Password: password,
+	}))
+}
+
 // The audit log says who was refused a connection, to what, and why. The user ada has no ACL.
 func TestAuditExplainsRefusedConnections(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "audit.log")
 	s := startSecuredBroker(t, func(cfg *broker.Config) {
 		cfg.AuditLog = path
-		for _, protocol := range []string{"amqp", "mqtt", "stomp", "pulsar"} {
+		for _, protocol := range []string{"amqp", "mqtt", "stomp", "openwire", "pulsar"} {
 			if err := cfg.SetOption(protocol+"-addr", "127.0.0.1:0"); err != nil {
 				t.Error(err)
 			}
@@ -49,9 +60,9 @@ func TestAuditExplainsRefusedConnections(t *testing.T) {
 	})
 	// An attempt is repeated until its refusal is logged, because it may also fail by a timeout.
 	type attempt func()
-	send := func(protocol, greeting string) attempt {
+	sendAs := func(config *tls.Config, protocol, greeting string) attempt {
 		return func() {
-			conn, err := tls.Dial("tcp", s.Broker(1).Addr(protocol), s.userTLS)
+			conn, err := tls.Dial("tcp", s.Broker(1).Addr(protocol), config)
 			s.must(err)
 			defer conn.Close()
 			_, err = conn.Write([]byte(greeting))
@@ -60,6 +71,7 @@ func TestAuditExplainsRefusedConnections(t *testing.T) {
 			_, _ = io.Copy(io.Discard, conn)
 		}
 	}
+	send := func(protocol, greeting string) attempt { return sendAs(s.userTLS, protocol, greeting) }
 	openVHost := func(vhost string, config *tls.Config, login amqp091.Authentication) attempt {
 		return func() {
 			conn, err := amqp091.DialConfig("amqps://"+s.Broker(1).Addr("amqp"),
@@ -93,8 +105,35 @@ func TestAuditExplainsRefusedConnections(t *testing.T) {
 		"AMQP", "User:broker-1", "NOT_FOUND", "vhost missing", "not found")
 	expect(send("stomp", "CONNECT\naccept-version:1.2\nlogin:ada\npasscode:"+adaPassword+"\n\n\x00"),
 		"STOMP", "User:ada", "REFUSED", "vhost /", "no permission and no ACL")
+	expect(send("openwire", openWireGreeting("ada", adaPassword)),
+		"OPENWIRE", "User:ada", "REFUSED", "vhost /", "no permission and no ACL")
 	expect(send("mqtt", mqttConnectPacket("kitchen", "ada", adaPassword)),
 		"MQTT", "User:ada", "REFUSED", "mqtt-session kitchen", "may not use any MQTT topic")
+
+	openShopOverAMQP10 := func() {
+		socket, err := tls.Dial("tcp", s.Broker(1).Addr("amqp"), s.adminTLS)
+		s.must(err)
+		defer socket.Close()
+		conn, err := amqp10.NewConn(t.Context(), socket,
+			&amqp10.ConnOptions{HostName: "vhost:shop", SASLType: amqp10.SASLTypeExternal("")})
+		if err == nil { // the refusal follows the broker's open frame
+			_ = conn.Close()
+		}
+	}
+	expect(openShopOverAMQP10, "AMQP", "User:broker-1", "NOT_IMPLEMENTED", "vhost shop", "only the default virtual host")
+
+	holder, err := tls.Dial("tcp", s.Broker(1).Addr("stomp"), s.adminTLS)
+	s.must(err)
+	defer holder.Close()
+	const connectAsTill = "CONNECT\naccept-version:1.2\nclient-id:till\n\n\x00"
+	_, err = io.WriteString(holder, connectAsTill)
+	s.must(err)
+	answer, err := bufio.NewReader(holder).ReadString('\n')
+	if answer != "CONNECTED\n" {
+		t.Fatalf("the first client with its ID got %q, %v", answer, err)
+	}
+	expect(sendAs(s.adminTLS, "stomp", connectAsTill),
+		"STOMP", "User:broker-1", "RESOURCE_LOCKED", "client-id till", "already connected")
 
 	const amqp10WithoutSASL = "AMQP\x00\x01\x00\x00"
 	const pulsarConnect = "\x00\x00\x00\x0d\x00\x00\x00\x09" + "\x08\x02\x12\x05\x0a\x01x\x20\x0f"
