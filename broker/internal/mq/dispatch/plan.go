@@ -64,7 +64,7 @@ type seat struct {
 // plan assigns the messages of one Take to consumers. It is an mq.Picker that works on a copy of the roster, so the
 // store can call it without the home's mutex.
 type plan struct {
-	number     uint64 // home.plans
+	id         uint64 // unique within a process, because labels outlast a home
 	version    uint64 // of the roster
 	lowest     int32  // among the priorities of the seats
 	filters    []*filter
@@ -94,7 +94,7 @@ func (h *home) newPlan(members []*member) *plan {
 		stepsLeft: math.MaxInt, clock: &h.refusals, lowest: math.MaxInt32,
 	}
 	h.plans++
-	p.number = h.plans
+	p.id = h.d.serial.Add(1)
 	p.cutOff.Store(math.MaxInt64)
 	for _, m := range members {
 		if m.planned == 0 || m.planned != h.plans-1 {
@@ -115,13 +115,14 @@ func (h *home) newPlan(members []*member) *plan {
 }
 
 // cutOffPlan keeps later messages from the plan in use if a member that has become ready is new or has a higher
-// priority. Cancelling the Take is not enough, because the store finishes its pass over the log.
+// priority. Cancelling the Take alone is not enough, because the store finishes its pass over the log.
 func (h *home) cutOffPlan(m *member) {
 	if h.taking == nil || h.taking.plan == nil {
 		return
 	}
 	if p := h.taking.plan; m.planned == 0 || m.info.Priority > p.lowest {
 		p.cutOff.Store(min(p.cutOff.Load(), int64(h.replica.Offsets().Stable)))
+		h.taking.cancel() // or a long search would go on to refuse each new message
 	}
 }
 
@@ -133,7 +134,7 @@ func (p *plan) Reset() {
 }
 
 func (p *plan) Wants(stored any) bool {
-	if stored == (cutOffLabel{p.number}) {
+	if stored == (cutOffLabel{p.id}) {
 		return false
 	}
 	l, ok := stored.(label)
@@ -169,7 +170,7 @@ func (p *plan) evaluate(m *mq.Message, group groupID) label {
 
 func (p *plan) Pick(offset int64, m *mq.Message) (bool, any) {
 	if offset >= p.cutOff.Load() {
-		return false, cutOffLabel{p.number}
+		return false, cutOffLabel{p.id}
 	}
 	group, closes := groupOf(m)
 	l := p.evaluate(m, group)
