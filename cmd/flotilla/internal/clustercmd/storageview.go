@@ -76,7 +76,7 @@ func gapsError(b client.Backup) error {
 func writeBackups(w io.Writer, list []BackupJSON) {
 	t := cli.NewTable("BACKUP", "TIME", "CLUSTER", "TOPICS", "SIZE", "NEW", "SCHEDULED", "PROBLEM")
 	for _, b := range list {
-		if b.Gaps != nil {
+		if b.Problem == "" && len(b.Gaps) > 0 {
 			b.Problem = "incomplete"
 		}
 		t.Row(b.ID, cli.Since(b.TimeMs), b.ClusterID, b.Topics, cli.KnownBytes(b.SizeBytes), cli.KnownBytes(b.UploadedBytes),
