@@ -101,7 +101,6 @@ func (c *committer) noteStop(err error) bool {
 	if !ok {
 		return false
 	}
-	c.Logger.Error("a table has stopped", "topic", c.src.Topic, "reason", s.reason)
 	c.report = report{stopped: s.reason}
 	c.pending, c.settled, c.behind, c.committed = nil, false, false, time.Time{}
 	c.calls.abandonAll()

@@ -58,8 +58,10 @@ func (v *view) isSettled() bool {
 
 func (v *view) reasonDetached() string {
 	reason := "its topic has iceberg.mode=off"
-	if !v.isOfTopic() {
+	if v.topic == nil {
 		reason = "its topic was deleted"
+	} else if !v.isOfTopic() {
+		reason = "its topic was deleted, and the new topic of that name has iceberg.mode=off"
 	}
 	if v.table != nil && v.table.Pointer != "" && v.isRestored() {
 		reason += fmt.Sprintf(", and the table at %s belongs to another cluster, so this one's catalog does not serve it",

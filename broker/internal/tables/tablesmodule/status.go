@@ -53,6 +53,18 @@ func (m *Module) Status() (status module.Status) {
 
 // warning has the topic's stored name, by which the status hides it from other tenants.
 func (v *view) warning() string {
+	text := v.stateWarning()
+	if text == "" {
+		return ""
+	}
+	if limit, skip := settings.Backlog(v.topic.Settings); limit > 0 && !skip {
+		text += fmt.Sprintf("; producers are refused while a partition is %d bytes ahead of the table (%s)", limit,
+			settings.MaxBacklogKey)
+	}
+	return text
+}
+
+func (v *view) stateWarning() string {
 	condition, reason := v.condition()
 	switch {
 	case condition == tables.Stopped:

@@ -48,6 +48,7 @@ func (w *worker) notice(now inputs) {
 func (w *worker) run(ctx context.Context) {
 	var c *committer
 	defer func() { c.stop() }()
+	states := &stateLog{log: w.m.log}
 	backoff := wake.NewBackoff(retryFirst, retryLongest)
 	for ctx.Err() == nil {
 		var retry <-chan time.Time
@@ -57,7 +58,7 @@ func (w *worker) run(ctx context.Context) {
 		} else {
 			backoff.Reset()
 		}
-		c = w.adapt(ctx, c)
+		c = w.adapt(ctx, c, states)
 		select {
 		case <-w.woken:
 		case <-retry:
@@ -67,8 +68,11 @@ func (w *worker) run(ctx context.Context) {
 }
 
 // adapt returns the committer that the table needs now, or nil.
-func (w *worker) adapt(ctx context.Context, c *committer) *committer {
+func (w *worker) adapt(ctx context.Context, c *committer, states *stateLog) *committer {
 	v, err := w.m.viewOf(w.m.route.Metadata.Latest(), w.name)
+	if err == nil {
+		states.note(v)
+	}
 	if err != nil || v.checkWritable() != nil {
 		c.stop()
 		return nil
