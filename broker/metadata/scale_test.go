@@ -10,6 +10,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/partition/transport"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -133,4 +134,24 @@ func benchmarkStorage(b *testing.B, s *State) {
 		data, err := s.Export()
 		return len(data), err
 	})
+}
+
+// BenchmarkLookups measures the queries that each produce and fetch request makes, with 1,000 topics.
+func BenchmarkLookups(b *testing.B) {
+	s := sizedState(b, 3, 1000, 1, 1000)
+	topics, groups := s.TopicNames(), s.GroupNames()
+	run := func(name string, found func(i int) bool) {
+		b.Run(name, func(b *testing.B) {
+			b.ReportAllocs()
+			for i := 0; b.Loop(); i++ {
+				if !found(i % 1000) {
+					b.Fatalf("lookup %d found nothing", i%1000)
+				}
+			}
+		})
+	}
+	run("topic", func(i int) bool { return s.Topic(topics[i]) != nil })
+	run("group", func(i int) bool { return s.Group(groups[i]) != nil })
+	run("partition", func(i int) bool { return s.PartitionOf(Group+1+transport.GroupID(i)) != nil })
+	run("catalog", func(i int) bool { return s.Catalog.Of(catalog.Group(groups[i])) != nil })
 }
