@@ -71,7 +71,8 @@ func (c *change) ownTopic(name string) *Topic {
 }
 
 func (c *change) putTopic(t *Topic) {
-	c.s.stored.topics, c.dirty = c.s.stored.topics.Set(t.Name, t), true
+	ownTables(c.s).topics.Put(nil, t.Name, t)
+	c.dirty = true
 	if c.fresh == nil {
 		c.fresh = map[*Topic]bool{}
 	}

@@ -161,7 +161,8 @@ func (c *DeleteTopic) apply(ch *change) (Result, error) {
 }
 
 func (ch *change) removeTopic(t *Topic) {
-	ch.s.stored.topics, ch.dirty = ch.s.stored.topics.Delete(t.Name), true
+	ownTables(ch.s).topics.Remove(nil, t.Name)
+	ch.dirty = true
 	ch.s.Catalog = ch.s.Catalog.Without(catalog.Topic(t.Name))
 }
 

@@ -155,7 +155,7 @@ func (n *Node) gather(ctx context.Context, set []api.BrokerID, level feature.Lev
 	}
 	founders := []Founder{{n.cfg.Identity.Broker(), n.cfg.Identity.Incarnation()}}
 	for _, id := range set[1:] { // one after the other: who is behind one that refuses stays free
-		reply, err := n.ask(ctx, id, methodPledge, pledgeMessage{Pledge: p})
+		reply, err := askFounder(ctx, n, id, methodPledge, pledgeMessage{Pledge: p})
 		if err != nil {
 			return nil, err
 		}
@@ -172,7 +172,8 @@ func (n *Node) begin(ctx context.Context, founders []Founder) error {
 	telling.SetLimit(tellAtOnce)
 	for _, f := range founders[1:] {
 		telling.Go(func() error {
-			if _, err := n.ask(ctx, f.Broker, methodBootstrap, pledgeMessage{Pledge: *p, Founders: founders}); err != nil {
+			_, err := askFounder(ctx, n, f.Broker, methodBootstrap, pledgeMessage{Pledge: *p, Founders: founders})
+			if err != nil {
 				n.log.Warn("a bootstrap broker has not joined yet", "broker", f.Broker, "error", err)
 			}
 			return nil
@@ -222,8 +223,9 @@ func (n *Node) bootstrapRaft(ctx context.Context, founders []Founder) error {
 	return nil
 }
 
-func (n *Node) ask(
-	ctx context.Context, id api.BrokerID, m method[pledgeMessage, pledgeReply], msg pledgeMessage,
+// askFounder is not a method, so that packages which can reach a Node do not compile the generic code of m.
+func askFounder(
+	ctx context.Context, n *Node, id api.BrokerID, m method[pledgeMessage, pledgeReply], msg pledgeMessage,
 ) (pledgeReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()

@@ -17,7 +17,7 @@ func (s *State) CheckDeadLetterCircle(from, to string) error {
 		}
 		if t := s.Topic(next[0]); t != nil && !seen[t.Name] {
 			seen[t.Name] = true
-			next = append(append(next, t.Settings[DeadLetterTopic]), keysOf(s.subscribersOf(t).deadLetters.All())...)
+			next = append(append(next, t.Settings[DeadLetterTopic]), keysOf(subscribersOf(s, t).deadLetters.All())...)
 		}
 	}
 	return nil
@@ -40,7 +40,7 @@ func (s *State) MayGetDeadLetters(topic string) bool {
 
 // GetsDeadLettersOfGroups reports whether the settings of a group or subscription name a topic as a dead-letter topic.
 func (s *State) GetsDeadLettersOfGroups(topic string) bool {
-	return s.tables().deadLetterUses.At(topic) > 0
+	return tablesOf(s).deadLetterUses.At(topic) > 0
 }
 
 // SubscribedTopic is the topic that a value of api.SubscriptionTopic names; empty: there is none, or not any more.

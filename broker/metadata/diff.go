@@ -16,13 +16,13 @@ import (
 // ChangedTopics yields each topic that differs, as it is in old and in s, by name. A missing topic is nil. A topic
 // also changes with each of its partitions.
 func (s *State) ChangedTopics(old *State) iter.Seq2[*Topic, *Topic] {
-	return changed(old.tables().topics, s.tables().topics)
+	return changed(tablesOf(old).topics, tablesOf(s).topics)
 }
 
 // ChangedPartitions yields each partition that differs, as it is in old and in s, by Raft group. A missing partition
 // is nil.
 func (s *State) ChangedPartitions(old *State) iter.Seq2[*Partition, *Partition] {
-	return changed(old.tables().partitions, s.tables().partitions)
+	return changed(tablesOf(old).partitions, tablesOf(s).partitions)
 }
 
 func changed[K cmp.Ordered, V comparable](before, after pmap.Map[K, V]) iter.Seq2[V, V] {
@@ -35,8 +35,8 @@ func changed[K cmp.Ordered, V comparable](before, after pmap.Map[K, V]) iter.Seq
 func (s *State) ChangedGroups(old *State) iter.Seq[string] {
 	s, old = s.Indexed(), old.Indexed()
 	names := slices.Concat(
-		keysOf(s.stored.groups.Diff(old.stored.groups, sameSettings)),
-		keysOf(s.stored.pushOwners.Diff(old.stored.pushOwners, pmap.Same)),
+		keysOf(storedTables(s).groups.Diff(storedTables(old).groups, sameSettings)),
+		keysOf(storedTables(s).pushOwners.Diff(storedTables(old).pushOwners, pmap.Same)),
 		s.Catalog.Changed(old.Catalog, catalog.GroupScope))
 	slices.Sort(names)
 	return slices.Values(slices.Compact(names))
@@ -47,7 +47,7 @@ func sameSettings(a, b map[string]string) bool { return sameMap(a, b) || maps.Eq
 // ChangedExtensions yields the topics of s whose Extension differs.
 func (s *State) ChangedExtensions(old *State) iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
-		for id, c := range s.tables().subscribers.Diff(old.tables().subscribers, pmap.Same) {
+		for id, c := range tablesOf(s).subscribers.Diff(tablesOf(old).subscribers, pmap.Same) {
 			if c.Old.extensions.Max() == c.New.extensions.Max() {
 				continue
 			}

@@ -15,15 +15,6 @@ import (
 // The complete form has those fields. It is the form of JSON, of States that a program builds, and of the results of
 // Node.State and Apply.
 
-// tables is the storage of the indexed form. Commands change the three maps, and the indexes follow from those.
-type tables struct {
-	topics     pmap.Map[string, *Topic]
-	groups     pmap.Map[string, map[string]string]
-	pushOwners pmap.Map[string, PushOwner]
-	topicIndex
-	groupIndex
-}
-
 // filled records the maps that Complete made. A program may copy the State and replace them, which outdates its tables.
 type filled struct {
 	topics     map[string]*Topic
@@ -37,8 +28,9 @@ func (s *State) isIndexed() bool {
 
 func (s *State) hasTables() bool {
 	if f := s.filled; f != nil {
+		x := storedTables(s)
 		return sameMap(s.Topics, f.topics) && sameMap(s.GroupSettings, f.groups) && sameMap(s.PushOwners, f.pushOwners) &&
-			len(s.Topics) == s.stored.topics.Len() && len(s.GroupSettings) == s.stored.groups.Len()
+			len(s.Topics) == x.topics.Len() && len(s.GroupSettings) == x.groups.Len()
 	}
 	return s.isIndexed()
 }
@@ -46,14 +38,6 @@ func (s *State) hasTables() bool {
 // sameMap compares identity, not contents.
 func sameMap[V any](a, b map[string]V) bool {
 	return reflect.ValueOf(a).UnsafePointer() == reflect.ValueOf(b).UnsafePointer()
-}
-
-// tables builds the tables anew for each call on a State that was built by hand or decoded.
-func (s *State) tables() *tables {
-	if s == nil || !s.hasTables() {
-		s = s.Indexed()
-	}
-	return &s.stored
 }
 
 // Indexed returns the State in the form that Node.Latest returns, which is s if it has that form. Call it once before
@@ -70,7 +54,7 @@ func (s *State) Indexed() *State {
 		out.dropMaps()
 		return &out
 	}
-	out.stored = tables{}
+	out.stored = nil
 	out.absorbMaps()
 	out.indexTopics(&State{})
 	out.indexGroups(&State{})
@@ -79,7 +63,7 @@ func (s *State) Indexed() *State {
 
 // absorbMaps moves the exported maps of an unpublished State into its tables. It does not update the indexes.
 func (s *State) absorbMaps() {
-	x := &s.stored
+	x := ownTables(s)
 	x.topics, x.groups, x.pushOwners = persistent(s.Topics), persistent(s.GroupSettings), persistent(s.PushOwners)
 	s.dropMaps()
 }
@@ -91,13 +75,13 @@ func (s *State) Complete() *State {
 	if !s.isIndexed() {
 		return s
 	}
-	out := *s
-	out.Topics = builtIn(s.stored.topics)
-	if s.stored.groups.Len() > 0 {
-		out.GroupSettings = builtIn(s.stored.groups)
+	out, x := *s, storedTables(s)
+	out.Topics = builtIn(x.topics)
+	if x.groups.Len() > 0 {
+		out.GroupSettings = builtIn(x.groups)
 	}
-	if s.stored.pushOwners.Len() > 0 {
-		out.PushOwners = builtIn(s.stored.pushOwners)
+	if x.pushOwners.Len() > 0 {
+		out.PushOwners = builtIn(x.pushOwners)
 	}
 	out.filled = &filled{out.Topics, out.GroupSettings, out.PushOwners}
 	return &out
@@ -120,7 +104,7 @@ func builtIn[V any](m pmap.Map[string, V]) map[string]V {
 // Topic returns a topic, or nil.
 func (s *State) Topic(name string) *Topic {
 	if s.isIndexed() {
-		return s.stored.topics.At(name)
+		return storedTables(s).topics.At(name)
 	}
 	return s.Topics[name]
 }
@@ -128,17 +112,9 @@ func (s *State) Topic(name string) *Topic {
 // Group returns the settings of a group, or nil.
 func (s *State) Group(name string) map[string]string {
 	if s.isIndexed() {
-		return s.stored.groups.At(name)
+		return storedTables(s).groups.At(name)
 	}
 	return s.GroupSettings[name]
-}
-
-// topicTable is tables().topics without the cost of building indexes.
-func (s *State) topicTable() pmap.Map[string, *Topic] {
-	if s.hasTables() {
-		return s.stored.topics
-	}
-	return persistent(s.Topics)
 }
 
 // Latest returns the newest State, never nil, at the cost of one atomic load. Its fields Topics, GroupSettings and

@@ -21,7 +21,7 @@ func (s *State) admitGroup(name string, next map[string]string) error {
 	if len(next) == 0 {
 		return nil
 	}
-	x, old, most := s.tables(), s.Group(name), groupsSetMax
+	x, old, most := tablesOf(s), s.Group(name), groupsSetMax
 	growth := settingsBytes(name, next) - settingsBytes(name, old)
 	if s.Level < feature.FanOut {
 		most, growth = groupsSetMaxOld, 0

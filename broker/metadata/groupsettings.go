@@ -248,7 +248,7 @@ func (c *AlterGroup) apply(ch *change) (Result, error) {
 	if len(next) == 0 {
 		ch.removeGroup(c.Group)
 	} else {
-		ch.s.stored.groups = ch.s.stored.groups.Set(c.Group, next)
+		ownTables(ch.s).groups.Put(nil, c.Group, next)
 	}
 	ch.updateRetained(old)
 	return Result{}, nil
@@ -256,7 +256,7 @@ func (c *AlterGroup) apply(ch *change) (Result, error) {
 
 // removeGroup removes the settings of a group.
 func (ch *change) removeGroup(name string) {
-	ch.s.stored.groups = ch.s.stored.groups.Delete(name)
+	ownTables(ch.s).groups.Remove(nil, name)
 	for link := range ch.s.Mirrors {
 		ch.markCopied(link, name, false)
 	}

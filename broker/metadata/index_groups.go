@@ -30,10 +30,10 @@ type subscribers struct {
 
 // indexGroups updates the index of an unpublished State, which still describes old.
 func (s *State) indexGroups(old *State) {
-	b := new(pmap.Batch)
+	x, b := ownTables(s), new(pmap.Batch)
 	for name := range s.ChangedGroups(old) {
-		s.stored.countGroup(b, old, name, -1)
-		s.stored.countGroup(b, s, name, 1)
+		x.countGroup(b, old, name, -1)
+		x.countGroup(b, s, name, 1)
 	}
 }
 

@@ -127,8 +127,8 @@ func queried(s *State) facts {
 	f.add(s.PartitionCount(), "partitions")
 	for _, k := range []tenancy.Key{tenancy.Default, indexTenant} {
 		f.add(s.TenantPartitions(k), "tenant", k)
-		f.add(s.stored.tenantGroups.At(k), "groups", k)
-		f.add(s.stored.tenantGroupBytes.At(k), "bytes", k)
+		f.add(storedTables(s).tenantGroups.At(k), "groups", k)
+		f.add(storedTables(s).tenantGroupBytes.At(k), "bytes", k)
 	}
 	for p := range s.AllPartitions() {
 		f.add(1, "group", p.Group, p, p.Revision, p.LeaderEpoch)
@@ -148,8 +148,8 @@ func queried(s *State) facts {
 		byID, ok := s.TopicName(t.ID)
 		f.note(ok, "id", byID)
 		f.add(int(s.Extension(t).Hours()), "extension", name)
-		f.add(s.subscribersOf(t).delivering, "delivering", name)
-		f.add(s.subscribersOf(t).deadLetters.At("c"), "dead", name)
+		f.add(subscribersOf(s, t).delivering, "delivering", name)
+		f.add(subscribersOf(s, t).deadLetters.At("c"), "dead", name)
 		for group, set := range s.Subscriptions(t.SubscribedAs()) {
 			f.add(1, "subscription", name, group, set)
 		}

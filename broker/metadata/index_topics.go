@@ -76,15 +76,15 @@ func (t *Topic) labels(name string) (out []string) {
 
 // indexTopics updates the index of an unpublished State, which still describes old.
 func (s *State) indexTopics(old *State) {
-	x, b := &s.stored.topicIndex, new(pmap.Batch)
-	for name, c := range s.stored.topics.Diff(old.stored.topics, pmap.Same) {
+	x, b := ownTables(s), new(pmap.Batch)
+	for name, c := range x.topics.Diff(storedTables(old).topics, pmap.Same) {
 		x.relabel(b, name, c.Old.labels(name), c.New.labels(name))
 		before, after := c.Old.partitions(), c.New.partitions()
 		x.partitionCount += len(after) - len(before)
 		addTo(b, &x.tenantPartitions, tenancy.Of(name), len(after)-len(before))
 		x.replace(b, before, after)
 	}
-	for group, c := range x.partitions.Diff(old.stored.partitions, pmap.Same) {
+	for group, c := range x.partitions.Diff(storedTables(old).partitions, pmap.Same) {
 		include(b, &x.unsettled, group, c.New != nil && c.New.unsettled())
 		x.move(b, group, c.Old.brokers(), c.New.brokers())
 	}

@@ -33,20 +33,22 @@ func (c *AlterGroup) applyPushOwner(ch *change, old, next map[string]string) {
 		owner := *c.PushOwner
 		owner.Deleted = owner.Registered && ch.s.Users[owner.User] == nil // the deletion overtook this command
 		if !owned || owner != before {
-			ch.s.stored.pushOwners, ch.dirty = ch.s.stored.pushOwners.Set(c.Group, owner), true
+			ownTables(ch.s).pushOwners.Put(nil, c.Group, owner)
+			ch.dirty = true
 		}
 	case owned && endpoint != catalog.Endpoint(old):
-		ch.s.stored.pushOwners, ch.dirty = ch.s.stored.pushOwners.Delete(c.Group), true
+		ownTables(ch.s).pushOwners.Remove(nil, c.Group)
+		ch.dirty = true
 	}
 }
 
 // markPushOwnerDeleted records the deletion of a user in the push subscriptions that it owns.
 func (ch *change) markPushOwnerDeleted(user string) {
-	b := new(pmap.Batch)
-	for group, owner := range ch.s.stored.pushOwners.All() {
+	x, b := ownTables(ch.s), new(pmap.Batch)
+	for group, owner := range x.pushOwners.All() {
 		if owner.Registered && owner.User == user {
 			owner.Deleted = true
-			ch.s.stored.pushOwners.Put(b, group, owner)
+			x.pushOwners.Put(b, group, owner)
 		}
 	}
 }

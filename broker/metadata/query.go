@@ -10,13 +10,13 @@ import (
 )
 
 // TopicCount counts the topics.
-func (s *State) TopicCount() int { return s.topicTable().Len() }
+func (s *State) TopicCount() int { return topicTable(s).Len() }
 
 // AllTopics yields the topics by name.
-func (s *State) AllTopics() iter.Seq2[string, *Topic] { return s.topicTable().All() }
+func (s *State) AllTopics() iter.Seq2[string, *Topic] { return topicTable(s).All() }
 
 // TopicsFrom is AllTopics without the names before first.
-func (s *State) TopicsFrom(first string) iter.Seq2[string, *Topic] { return s.topicTable().From(first) }
+func (s *State) TopicsFrom(first string) iter.Seq2[string, *Topic] { return topicTable(s).From(first) }
 
 // TopicNames returns the names of all topics, sorted.
 func (s *State) TopicNames() []string { return keysOf(s.AllTopics()) }
@@ -39,7 +39,7 @@ func (s *State) DeadLetterSources(target string) iter.Seq2[string, *Topic] {
 }
 
 func (s *State) labelled(label string) iter.Seq2[string, *Topic] {
-	x := s.tables()
+	x := tablesOf(s)
 	return func(yield func(string, *Topic) bool) {
 		for key := range pmap.WithPrefix(x.labels, label) {
 			if name := key[len(label):]; !yield(name, x.topics.At(name)) {
@@ -59,7 +59,7 @@ func (s *State) WithTopic(t *Topic) *State {
 
 // PartitionOf returns the partition that has a Raft group, or nil.
 func (s *State) PartitionOf(group transport.GroupID) *Partition {
-	return s.tables().partitions.At(group)
+	return tablesOf(s).partitions.At(group)
 }
 
 // PartitionDeleted is GroupDeleted without the map of all groups.
@@ -70,20 +70,20 @@ func (s *State) PartitionDeleted(group transport.GroupID) bool {
 // AllPartitions yields the partitions by Raft group.
 func (s *State) AllPartitions() iter.Seq[*Partition] {
 	return func(yield func(*Partition) bool) {
-		s.tables().partitions.All()(func(_ transport.GroupID, p *Partition) bool { return yield(p) })
+		tablesOf(s).partitions.All()(func(_ transport.GroupID, p *Partition) bool { return yield(p) })
 	}
 }
 
 // PartitionsOn yields the partitions that are On a broker, by Raft group.
 func (s *State) PartitionsOn(id api.BrokerID) iter.Seq[*Partition] {
-	x := s.tables()
+	x := tablesOf(s)
 	return x.partitionsIn(x.onBroker.At(id))
 }
 
 // Unsettled yields, by Raft group, the partitions that are moving or being reassigned, have quarantined or former
 // replicas, have a revision that their leader has not confirmed, or are not led by their preferred leader.
 func (s *State) Unsettled() iter.Seq[*Partition] {
-	x := s.tables()
+	x := tablesOf(s)
 	return x.partitionsIn(x.unsettled)
 }
 
@@ -94,17 +94,17 @@ func (x *tables) partitionsIn(set groupSet) iter.Seq[*Partition] {
 }
 
 // CountsOf returns the counts of a broker. The Leaders of api.NoBroker are the partitions without a leader.
-func (s *State) CountsOf(id api.BrokerID) BrokerCounts { return s.tables().counts.At(id) }
+func (s *State) CountsOf(id api.BrokerID) BrokerCounts { return tablesOf(s).counts.At(id) }
 
 // GroupCount counts the groups that have settings.
-func (s *State) GroupCount() int { return s.tables().groups.Len() }
+func (s *State) GroupCount() int { return tablesOf(s).groups.Len() }
 
 // AllGroups yields the groups that have settings, by name.
-func (s *State) AllGroups() iter.Seq2[string, map[string]string] { return s.tables().groups.All() }
+func (s *State) AllGroups() iter.Seq2[string, map[string]string] { return tablesOf(s).groups.All() }
 
 // GroupsFrom is AllGroups without the names before first.
 func (s *State) GroupsFrom(first string) iter.Seq2[string, map[string]string] {
-	return s.tables().groups.From(first)
+	return tablesOf(s).groups.From(first)
 }
 
 // GroupNames returns the names of the groups that have settings, sorted.
@@ -117,22 +117,22 @@ func (s *State) Subscriptions(topicAndID string) iter.Seq2[string, map[string]st
 
 // SubscriptionsFrom is Subscriptions without the names before first.
 func (s *State) SubscriptionsFrom(topicAndID, first string) iter.Seq2[string, map[string]string] {
-	return s.tables().subscribers.At(topicAndID).settings.From(first)
+	return tablesOf(s).subscribers.At(topicAndID).settings.From(first)
 }
 
 // SubscriptionCount counts what Subscriptions yields.
 func (s *State) SubscriptionCount(topicAndID string) int {
-	return s.tables().subscribers.At(topicAndID).settings.Len()
+	return tablesOf(s).subscribers.At(topicAndID).settings.Len()
 }
 
 // PushOwner returns the owner of a push subscription.
-func (s *State) PushOwner(group string) (PushOwner, bool) { return s.tables().pushOwners.Get(group) }
+func (s *State) PushOwner(group string) (PushOwner, bool) { return tablesOf(s).pushOwners.Get(group) }
 
 // Extension returns the longest retention extension among a topic's subscriptions, or 0.
-func (s *State) Extension(t *Topic) time.Duration { return s.subscribersOf(t).extensions.Max() }
+func (s *State) Extension(t *Topic) time.Duration { return subscribersOf(s, t).extensions.Max() }
 
-func (s *State) subscribersOf(t *Topic) subscribers {
-	if all := s.tables().subscribers; all.Len() > 0 {
+func subscribersOf(s *State, t *Topic) subscribers {
+	if all := tablesOf(s).subscribers; all.Len() > 0 {
 		return all.At(t.SubscribedAs())
 	}
 	return subscribers{}

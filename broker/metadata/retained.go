@@ -39,7 +39,7 @@ func (s *State) CurrentName(name string, id [16]byte) string {
 func (t *Topic) SubscribedAs() string { return api.TopicAndID(api.OriginalTopic(t.Name), t.ID) }
 
 // hasSubscribers does not count snapshots and detached subscriptions, which deliver nothing.
-func (s *State) hasSubscribers(t *Topic) bool { return s.subscribersOf(t).delivering > 0 }
+func (s *State) hasSubscribers(t *Topic) bool { return subscribersOf(s, t).delivering > 0 }
 
 // retain puts the partitions of a deleted topic under its internal name. TopicName ignores that name, so clients
 // that address topics by ID see the deletion.

@@ -48,7 +48,7 @@ func (s *snapshot) write(to io.Writer) error {
 		*State
 		Topics     any                  `json:"topics,omitempty"` // hides the State's field
 		PushOwners map[string]PushOwner `json:"push_owners,omitempty"`
-	}{State: state, PushOwners: builtIn(state.stored.pushOwners)})
+	}{State: state, PushOwners: builtIn(storedTables(state).pushOwners)})
 	w.text(`,"topics":{`)
 	for name, t := range state.AllTopics() {
 		stripped := *t

@@ -86,7 +86,7 @@ type State struct {
 	// ObjectStore belongs to this cluster alone. A restore does not carry it over.
 	ObjectStore ObjectStore `json:"object_store,omitzero"`
 
-	stored tables
+	stored any // nil or a *tables, which says why the type is hidden
 	filled *filled
 }
 
@@ -315,7 +315,7 @@ func (s *State) Lacking(l feature.Level) (ids []api.BrokerID) {
 // PartitionCount counts the partitions of all topics.
 func (s *State) PartitionCount() int {
 	if s.isIndexed() {
-		return s.stored.partitionCount
+		return storedTables(s).partitionCount
 	}
 	n := 0
 	for _, t := range s.AllTopics() {
@@ -327,7 +327,7 @@ func (s *State) PartitionCount() int {
 // ReplicasOn counts the partitions of which a broker has a replica that is desired or may have a vote.
 func (s *State) ReplicasOn(id api.BrokerID) int {
 	if s.isIndexed() {
-		return s.stored.onBroker.At(id).Len()
+		return storedTables(s).onBroker.At(id).Len()
 	}
 	n := 0
 	for _, t := range s.AllTopics() {

@@ -49,7 +49,7 @@ func (s *State) subscriptionQueue(name string, set map[string]string) (Subscript
 // SubscriptionQueues yields the subscriptions of a topic that are queues, by name.
 func (s *State) SubscriptionQueues(t *Topic) iter.Seq[SubscriptionQueue] {
 	return func(yield func(SubscriptionQueue) bool) {
-		for name := range s.subscribersOf(t).queues.All() {
+		for name := range subscribersOf(s, t).queues.All() {
 			if q, ok := s.SubscriptionQueue(name); ok && !yield(q) {
 				return
 			}
@@ -119,7 +119,7 @@ func checkNoQueue(name string, old, next map[string]string) error {
 
 // removeSubscriptionQueues removes the queues of a topic that is being deleted, which frees their names.
 func (ch *change) removeSubscriptionQueues(t *Topic) {
-	queues := ch.s.subscribersOf(t).queues
+	queues := subscribersOf(ch.s, t).queues
 	if queues.Len() == 0 {
 		return
 	}

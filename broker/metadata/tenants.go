@@ -30,7 +30,7 @@ func (s *State) Tenant(k tenancy.Key) *Tenant {
 }
 
 // TenantPartitions counts a tenant's partitions, including those of deleted topics that subscriptions retain.
-func (s *State) TenantPartitions(k tenancy.Key) int { return s.tables().tenantPartitions.At(k) }
+func (s *State) TenantPartitions(k tenancy.Key) int { return tablesOf(s).tenantPartitions.At(k) }
 
 // UserOfLogin returns the stored name of the user that a login name stands for. The user need not exist. No login of
 // a tenant is also a user of the default tenant: CreateTenant and AlterUser see to that.
@@ -157,7 +157,7 @@ func (c *DeleteTenant) apply(ch *change) (Result, error) {
 	if s.Tenant(k) == nil {
 		return Result{}, noTenant(k)
 	}
-	topics := keysOf(pmap.WithPrefix(s.stored.topics, k.Prefix()))
+	topics := keysOf(pmap.WithPrefix(storedTables(s).topics, k.Prefix()))
 	if len(topics) > 0 && !c.Force {
 		return Result{}, api.Errorf(api.CodePolicyViolation,
 			"tenant %q still has topics or queues (%d, including %q): delete them first, or force the deletion",
@@ -167,8 +167,9 @@ func (c *DeleteTenant) apply(ch *change) (Result, error) {
 		ch.recordDeleted(s.Topic(name))
 		ch.removeTopic(s.Topic(name))
 	}
-	for name := range pmap.WithPrefix(s.stored.groups, k.Prefix()) {
-		s.stored.groups, s.stored.pushOwners = s.stored.groups.Delete(name), s.stored.pushOwners.Delete(name)
+	x := ownTables(s)
+	for name := range pmap.WithPrefix(x.groups, k.Prefix()) {
+		x.groups, x.pushOwners = x.groups.Delete(name), x.pushOwners.Delete(name)
 		s.Catalog = s.Catalog.Without(catalog.Group(name))
 	}
 	s.Catalog = s.Catalog.WithoutNames(catalog.Cluster(), func(name string) bool { return tenancy.Of(name) == k })

@@ -102,18 +102,43 @@ func (list Objects) size() (n int) {
 }
 
 // Catalog is an immutable set of objects. The zero value is empty.
+//
+// The maps are held as interface values, so that packages which can reach a Catalog do not compile their generic code.
 type Catalog struct {
-	owners      pmap.Map[Scope, pmap.Map[string, Objects]]
+	owners      any // nil or an ownerMap
 	bytes       int
-	tenantBytes pmap.Map[tenancy.Key, int]
+	tenantBytes any // nil or a bytesMap
+}
+
+type (
+	ownerMap = pmap.Map[Scope, pmap.Map[string, Objects]]
+	bytesMap = pmap.Map[tenancy.Key, int]
+)
+
+func ownersOf(c Catalog) ownerMap {
+	m, _ := c.owners.(ownerMap)
+	return m
+}
+
+func tenantBytesOf(c Catalog) bytesMap {
+	m, _ := c.tenantBytes.(bytesMap)
+	return m
+}
+
+// hidden returns a map as a field of Catalog holds it. An empty map is nil, so that all empty catalogs are equal.
+func hidden[K cmp.Ordered, V any](m pmap.Map[K, V]) any {
+	if m.Len() == 0 {
+		return nil
+	}
+	return m
 }
 
 // Of returns the objects of an owner.
-func (c Catalog) Of(owner Owner) Objects { return c.owners.At(owner.Scope).At(owner.Name) }
+func (c Catalog) Of(owner Owner) Objects { return ownersOf(c).At(owner.Scope).At(owner.Name) }
 
 // All returns all objects, sorted by owner, kind and name.
 func (c Catalog) All() (all []Object) {
-	for _, scope := range c.owners.All() {
+	for _, scope := range ownersOf(c).All() {
 		for _, list := range scope.All() {
 			all = append(all, list...)
 		}
@@ -137,7 +162,7 @@ func (c Catalog) WithoutNames(owner Owner, gone func(string) bool) Catalog {
 // Changed returns the sorted names of the owners in a scope whose objects were written since another catalog.
 func (c Catalog) Changed(old Catalog, scope Scope) (names []string) {
 	same := func(a, b Objects) bool { return len(a) == len(b) && &a[0] == &b[0] } // stored lists are never empty
-	for name := range c.owners.At(scope).Diff(old.owners.At(scope), same) {
+	for name := range ownersOf(c).At(scope).Diff(ownersOf(old).At(scope), same) {
 		names = append(names, name)
 	}
 	return names
@@ -145,16 +170,16 @@ func (c Catalog) Changed(old Catalog, scope Scope) (names []string) {
 
 func (c Catalog) with(owner Owner, list Objects) Catalog {
 	c.count(owner, list.size()-c.Of(owner).size())
-	scope := c.owners.At(owner.Scope)
+	scope := ownersOf(c).At(owner.Scope)
 	if len(list) == 0 {
 		scope = scope.Delete(owner.Name)
 	} else {
 		scope = scope.Set(owner.Name, list)
 	}
 	if scope.Len() == 0 {
-		c.owners = c.owners.Delete(owner.Scope)
+		c.owners = hidden(ownersOf(c).Delete(owner.Scope))
 	} else {
-		c.owners = c.owners.Set(owner.Scope, scope)
+		c.owners = hidden(ownersOf(c).Set(owner.Scope, scope))
 	}
 	return c
 }

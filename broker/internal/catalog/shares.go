@@ -47,7 +47,7 @@ func (c Catalog) CheckTopic(level feature.Level, topic string, writes []Write) e
 	case after.size() > topicBytesMax:
 		return api.Errorf(api.CodePolicyViolation, "topic %q has used up its %w, which is %d MiB", topic, ErrShare,
 			topicBytesMax>>20)
-	case c.tenantBytes.At(tenancy.Of(topic))+growth > tenantFactor*(totalBytesMax-c.bytes-growth):
+	case tenantBytesOf(c).At(tenancy.Of(topic))+growth > tenantFactor*(totalBytesMax-c.bytes-growth):
 		return api.Errorf(api.CodePolicyViolation, "topic %q: the tenant has used up its %w", topic, ErrShare)
 	}
 	return nil
@@ -56,10 +56,10 @@ func (c Catalog) CheckTopic(level feature.Level, topic string, writes []Write) e
 // count records that the objects of an owner have grown or shrunk.
 func (c *Catalog) count(owner Owner, growth int) {
 	c.bytes += growth
-	k := tenancy.Of(owner.Name)
-	if sum := c.tenantBytes.At(k) + growth; sum == 0 {
-		c.tenantBytes = c.tenantBytes.Delete(k)
+	k, sizes := tenancy.Of(owner.Name), tenantBytesOf(*c)
+	if sum := sizes.At(k) + growth; sum == 0 {
+		c.tenantBytes = hidden(sizes.Delete(k))
 	} else if growth != 0 {
-		c.tenantBytes = c.tenantBytes.Set(k, sum)
+		c.tenantBytes = hidden(sizes.Set(k, sum))
 	}
 }
