@@ -46,6 +46,15 @@ type Batches[Req, Resp any] struct {
 	closed  bool
 }
 
+// Batcher is the interface of Batches. A struct that other packages can reach holds a Batcher, because each of those
+// packages would otherwise compile the methods of Batches again.
+type Batcher[Req, Resp any] interface {
+	SetUndo(undo func(Req, Resp))
+	Handle(serve func(context.Context, Req) (Resp, error))
+	Call(ctx context.Context, to raft.ServerAddress, req Req) (Resp, error)
+	Close()
+}
+
 // line is what waits for one broker.
 type line struct {
 	questions []question

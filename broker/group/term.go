@@ -22,8 +22,8 @@ type term struct {
 	c        *Coordinator
 	machine  *Machine
 	ledger   *pool.Ledger
-	queue    *service.Queue[Result]
-	timers   *service.Timers[timerKey]
+	queue    service.Proposer[Result]
+	timers   service.Deadlines[timerKey]
 	assigner *assigner
 	tickets  txnTickets
 	logReads logReads

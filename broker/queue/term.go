@@ -34,13 +34,13 @@ type term struct {
 
 	mu        sync.Mutex // after a desk's, and before the machine's
 	over      bool       // nothing may start any more
-	commands  *service.Queue[Result]
-	settles   *service.Queue[Result] // of Settle, so that workers do not wait for one another's settlements
-	desks     map[string]*desk       // by group
-	meters    map[string]*rate.Meter // by group
-	expecting []*desk                // those whose workers wait: see stock.go
-	tending   bool                   // the goroutine of tend runs
-	news      chan struct{}          // wakes it
+	commands  service.Proposer[Result]
+	settles   service.Proposer[Result] // of Settle, so that workers do not wait for one another's settlements
+	desks     map[string]*desk         // by group
+	meters    map[string]*rate.Meter   // by group
+	expecting []*desk                  // those whose workers wait: see stock.go
+	tending   bool                     // the goroutine of tend runs
+	news      chan struct{}            // wakes it
 
 	burying chan struct{}        // a lock, before mu: whoever has it writes dead letters, and may use the maps
 	refused map[string]time.Time // by group: when the dead-letter topic refused messages
@@ -110,7 +110,7 @@ func (t *term) propose(ctx context.Context, ev Event) (Result, error) {
 }
 
 // queueFor returns the queue that proposes an event, or nil if the term is over.
-func (t *term) queueFor(ev Event) *service.Queue[Result] {
+func (t *term) queueFor(ev Event) service.Proposer[Result] {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.over {

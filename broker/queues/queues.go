@@ -66,8 +66,8 @@ type Config struct {
 type Queues struct {
 	route    *route.Router
 	cfg      Config
-	takes    *calls.Batches[api.ReceiveRequest, []api.Delivery]
-	settles  *calls.Batches[settleRequest, []*api.Error]
+	takes    calls.Batcher[api.ReceiveRequest, []api.Delivery]
+	settles  calls.Batcher[settleRequest, []*api.Error]
 	lookouts lookouts
 	spread   spread
 	activity activity
@@ -76,8 +76,8 @@ type Queues struct {
 
 	views         views
 	watches       watches
-	registrations *calls.Batches[watchRequest, int]
-	notices       *calls.Batches[notice, struct{}]
+	registrations calls.Batcher[watchRequest, int]
+	notices       calls.Batcher[notice, struct{}]
 }
 
 var _ api.Queues = (*Queues)(nil)

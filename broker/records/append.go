@@ -62,7 +62,7 @@ type Config struct {
 type Log struct {
 	route     *route.Router
 	cfg       Config
-	appends   *calls.Batches[api.AppendRequest, api.AppendResult]
+	appends   calls.Batcher[api.AppendRequest, api.AppendResult]
 	producers producerIDs
 	late      lateReads
 	lessor    lessor

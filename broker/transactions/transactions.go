@@ -62,8 +62,8 @@ type Transactions struct {
 	route     *route.Router
 	cfg       Config
 	log       hclog.Logger
-	registers *calls.Batches[registerRequest, txn.Registration]
-	marks     *calls.Batches[txn.Marker, struct{}]
+	registers calls.Batcher[registerRequest, txn.Registration]
+	marks     calls.Batcher[txn.Marker, struct{}]
 	first     firstBatches
 	// resolveCursors is set before the replicas open. It may be nil.
 	resolveCursors func(context.Context, *replicas.Replica, txn.Marker) error

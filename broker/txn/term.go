@@ -19,9 +19,9 @@ type term struct {
 	c       *Coordinator
 	machine *Machine
 	ledger  *pool.Ledger
-	queue   *service.Queue[Result]
+	queue   service.Proposer[Result]
 	// by transactional ID, marked with the transaction's number; "" is the look for unused IDs
-	timers *service.Timers[string]
+	timers service.Deadlines[string]
 
 	mu sync.Mutex
 	// decided has the transactions that are being ended, by transactional ID.

@@ -87,7 +87,7 @@ type none struct{}
 
 // frame is a Call with the values that it points to. Each operation pools its frames, so a call allocates nothing.
 type frame[A, B, R any] struct {
-	Call
+	call   Call // not embedded, because each instance of frame would get wrappers of all its methods
 	arg    A
 	arg2   B
 	result R
@@ -100,8 +100,9 @@ func begin[A, B, R any](ctx context.Context, b *chained, op *Op, arg A, arg2 B) 
 	if !ok {
 		f = new(frame[A, B, R])
 	}
-	f.Op, f.Context, f.chain, f.frame = op, ctx, b, f
-	f.Arg, f.Arg2, f.Result = &f.arg, &f.arg2, &f.result
+	c := &f.call
+	c.Op, c.Context, c.chain, c.frame = op, ctx, b, f
+	c.Arg, c.Arg2, c.Result = &f.arg, &f.arg2, &f.result
 	f.arg, f.arg2 = arg, arg2
 	return f
 }
@@ -110,8 +111,8 @@ func (f *frame[A, B, R]) clearResult() { f.result = *new(R) }
 
 // finish runs the After methods and returns the frame to its pool.
 func (f *frame[A, B, R]) finish() (R, error) {
-	f.after()
-	op, result, err, complete := f.Op, f.result, f.Err, f.complete
+	f.call.after()
+	op, result, err, complete := f.call.Op, f.result, f.call.Err, f.complete
 	*f = frame[A, B, R]{}
 	f.complete = complete
 	op.frames.Put(f)
@@ -125,14 +126,14 @@ func (b *chained) AppendAsync(ctx context.Context, req api.AppendRequest, done f
 	if f.complete == nil {
 		f.complete = func(result api.AppendResult, err error) {
 			done := f.done
-			f.result, f.Err = result, err
+			f.result, f.call.Err = result, err
 			done(f.finish())
 		}
 	}
-	if f.before() {
-		b.broker.AppendAsync(f.Context, f.arg, f.complete)
+	if f.call.before() {
+		b.broker.AppendAsync(f.call.Context, f.arg, f.complete)
 	} else {
-		go f.complete(f.result, f.Err)
+		go f.complete(f.result, f.call.Err)
 	}
 }
 
@@ -141,8 +142,8 @@ func call2[A, B, R any](
 	ctx context.Context, b *chained, op *Op, method func(api.Broker, context.Context, A, B) (R, error), arg A, arg2 B,
 ) (R, error) {
 	f := begin[A, B, R](ctx, b, op, arg, arg2)
-	if f.before() {
-		f.result, f.Err = method(b.broker, f.Context, f.arg, f.arg2)
+	if f.call.before() {
+		f.result, f.call.Err = method(b.broker, f.call.Context, f.arg, f.arg2)
 	}
 	return f.finish()
 }

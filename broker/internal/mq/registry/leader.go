@@ -69,7 +69,7 @@ type leader struct {
 	host     Host
 	term     *service.Term
 	machine  *Machine
-	queue    *service.Queue[result]
+	queue    service.Proposer[result]
 	began    time.Time
 	progress wake.Notifier // a follower has polled
 
