@@ -1,4 +1,4 @@
-package queues_test
+package e2e
 
 import (
 	"fmt"
@@ -12,6 +12,7 @@ import (
 
 // TestSendsAreRefusedAtTheShare fills a pool of 128 KiB with the state of two queues.
 func TestSendsAreRefusedAtTheShare(t *testing.T) {
+	t.Parallel()
 	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(c *broker.Config) { c.FitMemory(1 << 20) }})
 	for _, name := range []string{"large", "larger", "small"} {
 		c.CreateTopic(name, 1, 1, "queue", "true", "queue.dedup.ms", "600000", "queue.lock.ms", "600000")
@@ -51,6 +52,7 @@ func TestSendsAreRefusedAtTheShare(t *testing.T) {
 // TestSubscriptionReachesEveryPartitionUnderPressure has a subscription begin in one partition. Empty subscriptions
 // then fill a pool of 128 KiB, before the other partition gets its first message.
 func TestSubscriptionReachesEveryPartitionUnderPressure(t *testing.T) {
+	t.Parallel()
 	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(c *broker.Config) { c.FitMemory(1 << 20) }})
 	c.CreateTopic("jobs", 2, 1, "queue", "true", "queue.lock.ms", "600000")
 	c.AwaitPreferred("jobs")
@@ -77,6 +79,7 @@ func TestSubscriptionReachesEveryPartitionUnderPressure(t *testing.T) {
 
 // TestNewSubscriptionsAreRefusedFarBeyondTheShare fills a pool of 128 KiB twice with empty subscriptions.
 func TestNewSubscriptionsAreRefusedFarBeyondTheShare(t *testing.T) {
+	t.Parallel()
 	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(c *broker.Config) { c.FitMemory(1 << 20) }})
 	c.CreateTopic("jobs", 1, 1, "queue", "true")
 	c.AwaitPreferred("jobs")
