@@ -117,6 +117,14 @@ func (s *State) Group(name string) map[string]string {
 	return s.GroupSettings[name]
 }
 
+// topicTable is tablesOf(s).topics without the cost of building indexes.
+func topicTable(s *State) pmap.Map[string, *Topic] {
+	if s.hasTables() {
+		return storedTables(s).topics
+	}
+	return persistent(s.Topics)
+}
+
 // Latest returns the newest State, never nil, at the cost of one atomic load. Its fields Topics, GroupSettings and
 // PushOwners are nil: use its methods.
 func (n *Node) Latest() *State { return n.fsm.state.Load() }

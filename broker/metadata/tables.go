@@ -42,11 +42,3 @@ func tablesOf(s *State) *tables {
 	}
 	return storedTables(s)
 }
-
-// topicTable is tablesOf(s).topics without the cost of building indexes.
-func topicTable(s *State) pmap.Map[string, *Topic] {
-	if s.hasTables() {
-		return storedTables(s).topics
-	}
-	return persistent(s.Topics)
-}
