@@ -11,7 +11,7 @@ RUN go mod download
 COPY . .
 ARG VERSION=dev
 ARG COMMIT=
-RUN CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X main.version=${VERSION} -X main.commit=${COMMIT}" -o /out/flotilla ./cmd/flotilla
+RUN CGO_ENABLED=0 go build -trimpath -gcflags=all=-dwarf=false -ldflags "-s -w -X main.version=${VERSION} -X main.commit=${COMMIT}" -o /out/flotilla ./cmd/flotilla
 # An empty folder to become the data directory: a new volume takes over its owner, and the empty base has no chown.
 RUN mkdir -p /out/data
 

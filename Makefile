@@ -10,7 +10,9 @@ GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.11.0
 VULNDB    := golang.org/x/vulndb@v0.0.0-20261105234957-e22db6528018
 # The Go release that builds releases. The go command downloads it; "local" selects the installed one.
 RELEASE_TOOLCHAIN ?= go1.26.10
-TEST_TIMEOUT ?= 20m
+TEST_TIMEOUT ?= 30m
+# How many packages test builds and runs at a time. Many tests wait, so there are more of them than processors.
+TEST_JOBS ?= $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + 2)))
 RACE_TIMEOUT ?= 25m
 # What chaos runs, and for how long each scenario breaks things.
 SCENARIO  ?= all
@@ -34,12 +36,19 @@ SERVERS_DIR ?= $(CURDIR)/bin/servers
 # For bench, for instance ARGS='-flags "--record-bytes 100"'; for bench-peers ARGS=-quick (see docs/reference/performance.md).
 ARGS      ?=
 
-# All targets compile with the flags of the released binary, so that they share the build cache.
-export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath)
+# The compiler, the linker and vet collect garbage only when they near a memory limit. Tests do not inherit this.
+TOOL_ENV := env GOGC=off GOMEMLIMIT=800MiB
+# All targets compile with the same flags, so that they share the build cache. The binary is stripped, so the compiler
+# writes no debug information. The user's own GOFLAGS come last and take precedence.
+GOFLAGS := $(shell $(GO) env GOFLAGS 2>/dev/null)
+ifeq ($(findstring $(TOOL_ENV),$(GOFLAGS)),)
+GOFLAGS := -trimpath -gcflags=all=-dwarf=false '-toolexec=$(TOOL_ENV)' $(GOFLAGS)
+endif
+export GOFLAGS
 export CGO_ENABLED := 0
 
 .DEFAULT_GOAL := help
-.PHONY: help check-go
+.PHONY: help check-go goflags
 
 help: ## Show this list
 	@awk 'BEGIN {FS = ":.*## "} /^##@ / {printf "\n%s\n", substr($$0, 5)} \
@@ -48,14 +57,18 @@ help: ## Show this list
 check-go:
 	@GO='$(GO)' ./scripts/verify/check-go
 
+# .ci/run passes these flags to its own go commands.
+goflags:
+	@echo "$$GOFLAGS"
+
 ##@ Build and run
 .PHONY: build install demo streams clean
 
 build: check-go ## Build bin/flotilla, statically
-	$(GO) build -ldflags '$(LDFLAGS)' -o bin/flotilla ./cmd/flotilla
+	@GO='$(GO)' ./scripts/build build -ldflags '$(LDFLAGS)' -o bin/flotilla
 
 install: check-go ## Install flotilla into GOBIN
-	$(GO) install -ldflags '$(LDFLAGS)' ./cmd/flotilla
+	@GO='$(GO)' ./scripts/build install -ldflags '$(LDFLAGS)'
 
 demo: build ## Produce 20,000 events to three brokers, kill a leader and verify every record
 	@$(GO) build -o bin/demo ./scripts/demo
@@ -80,8 +93,9 @@ clean: ## Remove build output
 check: check-go ## Check the format, run go vet, and run the tests that start no cluster
 	@GO='$(GO)' ./scripts/verify/check
 
+# The compiler and the linker run at a low priority, so that they do not delay the tests that run beside them.
 test: check-go ## Run all tests, and replay the real servers' answers
-	$(GO) test -vet=off -timeout $(TEST_TIMEOUT) $(PKGS)
+	$(GO) test -vet=off -p $(TEST_JOBS) -toolexec 'nice $(TOOL_ENV)' -timeout $(TEST_TIMEOUT) $(PKGS)
 	$(if $(filter ./...,$(PKGS)),$(MAKE) --no-print-directory replay)
 
 fmt: check-go ## Format all Go files
@@ -102,7 +116,7 @@ lint-nested: check-go ## Check the nested modules with go mod tidy, go vet and s
 race: check-go ## Run all tests, with fewer repetitions, under the race detector (needs a C compiler)
 	CGO_ENABLED=1 $(GO) test -race -short -parallel 1 -timeout $(RACE_TIMEOUT) $(PKGS)
 
-race-sample: check-go ## Run a twelfth of each package's tests under the race detector; PART=0 to 11, by default from the commit
+race-sample: check-go ## Run a twelfth of the tests under the race detector; PART=0 to 11, by default from the commit
 	@GO='$(GO)' ./scripts/verify/race-sample $(PART)
 
 compat: check-go ## Compare the Go API, flags, settings, routes and gRPC schema with the last release
@@ -183,7 +197,7 @@ replay: bin/replay/flotilla ## Compare with the recorded answers of the real ser
 
 # Without profile-guided optimisation, this binary is linked from the packages that the tests have compiled.
 bin/replay/flotilla: check-go
-	$(GO) build -pgo=off -o $@ ./cmd/flotilla
+	$(GO) build -pgo=off -ldflags '-s -w' -o $@ ./cmd/flotilla
 
 conformance-kafka: build ## Test with Kafka clients in five languages (installed into CONFORMANCE_CACHE)
 	./scripts/conformance/kafka/setup

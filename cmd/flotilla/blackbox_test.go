@@ -72,7 +72,8 @@ func newBlackBox(t *testing.T) *blackBox {
 	t.Helper()
 	b := &blackBox{t: t, dir: t.TempDir(), procs: make([]*brokerProcess, brokercmd.DevBrokers)}
 	b.binary = filepath.Join(b.dir, "flotilla")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", b.binary, ".").CombinedOutput(); err != nil {
+	build := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", b.binary, ".")
+	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), blackBoxTimeout)

@@ -34,8 +34,8 @@ var (
 	simProcs    = flag.Int("sim.procs", 0, "schedules at a time; default: one for each core")
 )
 
-// runWithin is how long one schedule may take in real time. It takes about a second of a processor, and ten with the
-// race detector, but the machine may be busy.
+// runWithin is how long one schedule may take in real time. It takes a few seconds of a processor, and ten times that
+// with the race detector, but the machine may be busy.
 const runWithin = 5 * time.Minute
 
 // fixedSeeds is how many random schedules CI runs: those of the seeds from 1 on.
@@ -168,8 +168,8 @@ func (s *suite) run(name string, seed uint64) (Result, []byte) {
 	ctx, cancel := context.WithTimeout(context.Background(), runWithin)
 	defer cancel()
 	file := filepath.Join(dir, "result.json")
-	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestOneSchedule$", "-test.timeout="+
-		(runWithin-5*time.Second).String())
+	args := inBackground(os.Args[0], "-test.run=^TestOneSchedule$", "-test.timeout="+(runWithin-5*time.Second).String())
+	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d", envSeed, seed), envScenario+"="+name, envResult+"="+file,
 		envLog+"="+level(), "GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=700MiB", "GOTRACEBACK=all")
 	if *simProfiles != "" {
@@ -187,6 +187,17 @@ func (s *suite) run(name string, seed uint64) (Result, []byte) {
 				head(out.Bytes()))}}, out.Bytes()
 	}
 	return r, out.Bytes()
+}
+
+// inBackground returns a command line that runs at a lower priority. A schedule keeps a processor busy, and would delay
+// the tests of other packages, whose clocks are real. Short runs are those under the race detector, which need much of
+// runWithin, so they keep their priority.
+func inBackground(args ...string) []string {
+	nice, err := exec.LookPath("nice")
+	if err != nil || testing.Short() {
+		return args
+	}
+	return append([]string{nice, "-n", "5"}, args...)
 }
 
 func (s *suite) spent(p *os.ProcessState) {
