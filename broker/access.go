@@ -24,7 +24,7 @@ func (b *Broker) access(frontEnd string) api.Access {
 	} else {
 		authorizer = unsecured{b}
 	}
-	return ops.Chain(api.Open(b),
+	return ops.Chain(api.Open(withOptions{b}),
 		&translate.Interceptor{Self: b.cfg.ID, Version: b.cfg.Version, Refused: b.audit.Refused},
 		b.tracer.Interceptor(),
 		b.metrics.Interceptor(frontEnd),

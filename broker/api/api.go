@@ -130,6 +130,12 @@ type AppendRequest struct {
 	MaxBytes int
 	// User is whom the batch's producer ID counts for. Front ends leave it empty. It is not sent to other brokers.
 	User string
+	// Forward makes AppendAsync send the batch to the partition's leader, whichever broker that is, and store it at
+	// most once. The batch must have no producer ID. Append and AppendAnywhere ignore the field.
+	Forward bool
+	// DerivedTransactionalID names the transaction of a batch without a TransactionalID, and needs no ACL. A front end
+	// derives it from its client's user, and must never take it from a client. It is not sent to other brokers.
+	DerivedTransactionalID string
 }
 
 // AppendResult says where a batch went.
@@ -158,6 +164,9 @@ type FetchRequest struct {
 	Rack string
 	// KafkaListener, if set, restricts preferred replicas to brokers that have this listener.
 	KafkaListener string
+	// Forward reads each partition from its leader, whichever broker that is. Each leader returns its first batch even
+	// beyond MaxBytes. MinBytes, Local and Rack are ignored.
+	Forward bool
 }
 
 // FetchPartition is one partition of a FetchRequest.

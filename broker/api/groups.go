@@ -44,6 +44,9 @@ type MemberRef struct {
 	MemberID   string
 	InstanceID string // static membership (KIP-345); empty: none
 	Generation int32
+	// Forward makes CommitOffsets send the commit to the coordinator, whichever broker that is. It then counts as a
+	// commit from outside of the group. Other calls ignore the field.
+	Forward bool
 }
 
 // JoinRequest is Kafka's JoinGroup.

@@ -22,7 +22,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/group"
-	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/broker/service"
@@ -197,7 +196,7 @@ func (g *Groups) LeaveGroup(ctx context.Context, m api.MemberRef) error {
 
 // CommitOffsets implements api.Groups. Offsets of partitions that do not exist, or not any more, are refused.
 func (g *Groups) CommitOffsets(ctx context.Context, m api.MemberRef, offsets []api.OffsetCommit) error {
-	if anywhere.Requested(ctx) {
+	if m.Forward {
 		return g.forwardCommit(ctx, m.Group, offsets)
 	}
 	return g.commitHere(ctx, m, offsets)

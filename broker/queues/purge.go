@@ -21,9 +21,14 @@ type purgeRequest struct {
 
 // PurgeQueue implements api.Queues.
 func (q *Queues) PurgeQueue(ctx context.Context, ref api.QueueRef) error {
+	return q.PurgeWithID(ctx, ref, api.PurgeIDOf(ctx))
+}
+
+// PurgeWithID is PurgeQueue with the ID of api.WithPurgeID as an argument. An empty ID is no ID.
+func (q *Queues) PurgeWithID(ctx context.Context, ref api.QueueRef, id string) error {
 	req := adminRequest{Op: opPurge, Browse: api.BrowseRequest{QueueRef: ref}}
-	if id := api.PurgeIDOf(ctx); id != "" {
-		return q.purgeWithID(ctx, req, id)
+	if id != "" {
+		return q.purgeOnce(ctx, req, id)
 	}
 	if q.route.Metadata.Level() >= feature.PurgeID { // for this broker's own retries after a change of leader
 		req.Purge.Call.ID = rand.Uint64() | 1
@@ -31,10 +36,10 @@ func (q *Queues) PurgeQueue(ctx context.Context, ref api.QueueRef) error {
 	return q.changeAll(ctx, req)
 }
 
-// purgeWithID runs a purge that the client may repeat. Partition 0 goes first and records how many partitions the purge
+// purgeOnce runs a purge that the client may repeat. Partition 0 goes first and records how many partitions the purge
 // covers, because a partition that is added later does not know the ID. If the broker fails after that step, a retry
 // purges the remaining partitions.
-func (q *Queues) purgeWithID(ctx context.Context, req adminRequest, id string) error {
+func (q *Queues) purgeOnce(ctx context.Context, req adminRequest, id string) error {
 	if len(id) > api.MaxPurgeID {
 		return api.Errorf(api.CodeInvalidRequest, "the purge ID has %d bytes: the limit is %d", len(id), api.MaxPurgeID)
 	}

@@ -6,14 +6,22 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-// SendMessages implements api.Queues. All messages of a call that have neither a key nor an ID go to the same
-// partition, any one.
+// SendMessages implements api.Queues.
 func (q *Queues) SendMessages(ctx context.Context, name string, messages []api.Message) ([]api.SentMessage, error) {
+	return q.SendWithOptions(ctx, name, messages, ops.SendOptionsOf(ctx))
+}
+
+// SendWithOptions is SendMessages with its options as an argument. All messages of a call that have neither a key nor
+// an ID go to the same partition, any one.
+func (q *Queues) SendWithOptions(
+	ctx context.Context, name string, messages []api.Message, o ops.SendOptions,
+) ([]api.SentMessage, error) {
 	t, err := q.findTopic(ctx, name)
 	if err != nil {
 		// The error does not name the topic, which the caller may not be allowed to know of.
@@ -29,7 +37,7 @@ func (q *Queues) SendMessages(ctx context.Context, name string, messages []api.M
 	ctx, cancel := q.route.Deadline(ctx)
 	defer cancel()
 	invalid := q.validate(ctx, t, messages)
-	if err := cmp.Or(invalid...); err != nil && api.AllValid(ctx) {
+	if err := cmp.Or(invalid...); err != nil && o.AllValid {
 		return nil, err
 	}
 	out := make([]api.SentMessage, len(messages))
@@ -52,8 +60,7 @@ func (q *Queues) SendMessages(ctx context.Context, name string, messages []api.M
 				records[i] = record.Record{Timestamp: q.cfg.Now().UnixMilli(), Key: m.Key, Value: m.Value, Headers: m.Headers}
 			}
 			for i, sent := range q.appendRecords(ctx, t, p, records) {
-				if sent.Err != nil && len(messages) == 1 && api.CodeOf(sent.Err) == api.CodeMessageTooLarge &&
-					api.CompressToFit(ctx) {
+				if sent.Err != nil && len(messages) == 1 && api.CodeOf(sent.Err) == api.CodeMessageTooLarge && o.CompressToFit {
 					sent = q.appendCompressed(ctx, api.TopicPartition{Topic: t.Name, Partition: p}, records[i])
 				}
 				out[list[i]] = sent

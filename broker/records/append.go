@@ -171,10 +171,8 @@ func (l *Log) onAppend(ctx context.Context, req api.AppendRequest) (api.AppendRe
 // AppendAsync implements api.Log. It does not wait for elections: a stream of appends to many partitions must not stand
 // still for one. Only during a leadership transfer does a refusal wait, briefly, to name the new leader.
 func (l *Log) AppendAsync(ctx context.Context, req api.AppendRequest, done func(api.AppendResult, error)) {
-	if anywhere.Requested(ctx) {
-		if _, err := l.submit(&submission{AppendRequest: req, ctx: ctx, done: done}, true); err != nil {
-			go done(api.AppendResult{}, err)
-		}
+	if req.Forward {
+		l.forward(ctx, req, done)
 		return
 	}
 	h, err := l.route.LedHereNow(req.TopicPartition)
@@ -183,6 +181,14 @@ func (l *Log) AppendAsync(ctx context.Context, req api.AppendRequest, done func(
 		return
 	}
 	l.appendTo(ctx, h, req, done)
+}
+
+// forward serves anywhere.Append: it queues the batch for the relay, which sends it to the leader.
+func (l *Log) forward(ctx context.Context, req api.AppendRequest, done func(api.AppendResult, error)) {
+	req.Forward = false // the leader must not forward it again
+	if _, err := l.submit(&submission{AppendRequest: req, ctx: ctx, done: done}, true); err != nil {
+		go done(api.AppendResult{}, err)
+	}
 }
 
 func (l *Log) appendTo(

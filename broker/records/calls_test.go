@@ -10,10 +10,12 @@ import (
 
 func TestCallsCarryEverything(t *testing.T) {
 	callstest.Carry(t, methodListOffset)
-	withUser := methodAppend // only the broker's own producers append through another broker, so no user is sent
+	withUser := methodAppend // only the broker's own producers append through another broker, so these are not sent
 	withUser.Request = func(f *calls.Fields, r *api.AppendRequest) {
 		appendFields(f, r)
 		calls.String(f, &r.User)
+		calls.Bool(f, &r.Forward)
+		calls.String(f, &r.DerivedTransactionalID)
 	}
 	callstest.Carry(t, withUser)
 	callstest.Carry(t, methodLease)

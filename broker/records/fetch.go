@@ -9,7 +9,6 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
-	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -20,7 +19,7 @@ const readsAtOnce = 8
 
 // Fetch implements api.Log.
 func (l *Log) Fetch(ctx context.Context, req api.FetchRequest) ([]api.FetchResult, error) {
-	if anywhere.Requested(ctx) {
+	if req.Forward {
 		return l.gather(ctx, req, 0)
 	}
 	return l.fetchHere(ctx, req)

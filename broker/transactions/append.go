@@ -8,7 +8,6 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
-	"github.com/flotilla-log/flotilla/broker/internal/base/txnid"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/broker/txn"
 	"github.com/flotilla-log/flotilla/broker/wake"
@@ -99,7 +98,7 @@ func (t *Transactions) Append(ctx context.Context, h *replicas.Replica, r *parti
 	header, err := record.ParseHeader(a.req.Batch)
 	transactional := err == nil && header.Attributes.IsTransactional()
 	if transactional && req.TransactionalID == "" {
-		a.req.TransactionalID, a.ofTerm = txnid.From(ctx), true
+		a.req.TransactionalID, a.ofTerm = req.DerivedTransactionalID, true
 	}
 	if err == nil && transactional != (a.req.TransactionalID != "") {
 		go a.done(partition.AppendResult{},

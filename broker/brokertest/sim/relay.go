@@ -169,12 +169,15 @@ func relaySend(ctx context.Context, b api.Broker, partition int32, id pulsar.Tra
 	if err != nil {
 		return err
 	}
-	return pulsar.AppendIn(ctx, b, leader, id, func(ctx context.Context, p api.ProducerID, sequence int32) (int, error) {
+	write := func(ctx context.Context, txn api.TransactionRef, sequence int32) (int, error) {
+		p := txn.Producer
 		batch := relayBatch(record.BuilderOptions{ProducerID: p.ID, ProducerEpoch: p.Epoch, BaseSequence: sequence,
 			Attributes: record.Transactional}, id.String(), strconv.FormatInt(int64(entry), 10))
-		_, err := b.Append(ctx, api.AppendRequest{TopicPartition: tp, Batch: batch})
+		req := api.AppendRequest{TopicPartition: tp, Batch: batch, DerivedTransactionalID: txn.TransactionalID}
+		_, err := b.Append(ctx, req)
 		return 1, err
-	})
+	}
+	return pulsar.AppendIn(ctx, b, leader, id, write)
 }
 
 func relayAck(ctx context.Context, c pulsar.Consumer, id pulsar.TransactionID, entry record.Offset) error {

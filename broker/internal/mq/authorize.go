@@ -1,7 +1,6 @@
 package mq
 
 import (
-	"context"
 	"slices"
 	"strings"
 
@@ -42,18 +41,35 @@ func requireLater(p ops.Permissions, needs ...destination.Access) func() error {
 	return func() error { return requireAccess(p, needs...) }
 }
 
-// unlessManaged returns an Op.Authorize for an operation whose context may carry a Permission. authorize checks the
+// unlessManaged returns an Op.Authorize for an operation whose request may carry a Permission. authorize checks the
 // calls that carry none.
 func unlessManaged(authorize func(ops.Guard) error) func(ops.Guard) error {
 	return func(g ops.Guard) error {
-		if p, ok := PermissionOf(g.Context); ok {
-			return authorizeManaged(g, p)
+		if p, checks := managedOf(g.Arg); p != nil {
+			return authorizeManaged(g, *p, checks)
 		}
 		return authorize(g)
 	}
 }
 
-func authorizeManaged(g ops.Guard, p Permission) error {
+// managedOf returns the Permission and the Checks of a request. Both are nil if its type has no Permission.
+func managedOf(request any) (*Permission, *Checks) {
+	switch r := request.(type) {
+	case *DeclareQueue:
+		return r.Managed, &r.Checks
+	case *DeleteQueue:
+		return r.Managed, &r.Checks
+	case *AlterBinding:
+		return r.Managed, &r.Checks
+	case *Consume:
+		return r.Managed, &r.Checks
+	case *FindQueue:
+		return r.Managed, new(Checks) // a lookup does nothing with the queue that it finds
+	}
+	return nil, nil
+}
+
+func authorizeManaged(g ops.Guard, p Permission, checks *Checks) error {
 	need := objectAccess(p.Operation, Name{g.Tenant().Qualify(DefaultVHost), p.Name}, false)
 	if p.Topic {
 		need.Scope = destination.TopicsLike
@@ -63,7 +79,7 @@ func authorizeManaged(g ops.Guard, p Permission) error {
 	}
 	free := p == Permission{}
 	if d, ok := g.Arg.(*DeclareQueue); !ok || !d.Passive { // a front end manages no subscription
-		expectSource(g, "")
+		expectSource(checks, "")
 	}
 	// The front end's own dead-letter queue needs no permission, but one that the client has chosen does.
 	if d, ok := g.Arg.(*DeclareQueue); ok && d.Arguments[DropTransientArgument] == nil {
@@ -78,12 +94,12 @@ func authorizeManaged(g ops.Guard, p Permission) error {
 	need.Implied = p.Operation == api.OpCreate && g.MayOnCluster(api.OpCreate)
 	if d, ok := g.Arg.(*DeclareQueue); ok && p.Operation == api.OpCreate && !p.Topic {
 		need.Use = useOfDeclared(d)
-		recheckWhenFound(g, need)
+		recheckWhenFound(g, checks, need)
 	}
 	if c, ok := g.Arg.(*Consume); ok {
 		guardReceiver(g, c, need)
 	}
-	if _, finds := g.Arg.(*Name); finds && p.Queue {
+	if _, finds := g.Arg.(*FindQueue); finds && p.Queue {
 		return precheckQueue(g, need)
 	}
 	return requireAccess(g.Permissions, need)
@@ -94,19 +110,17 @@ func isGenerated(name string) bool {
 	return strings.HasPrefix(name, GeneratedPrefix) || strings.HasPrefix(name, ReplyTo+".") || name == ReplyTo
 }
 
-// findQueue looks up a queue behind the running interceptor.
+// findQueue looks up a queue behind the running interceptor, with the Permission of the running call.
 func findQueue(c *ops.Call, n Name) (*Queue, error) {
-	return ops.Invoke(c.Context, c.Rest(), OpFindQueue, Finder.FindQueue, n)
+	managed, _ := managedOf(c.Arg)
+	return ops.Invoke(c.Context, c.Rest(), OpFindQueue, Finder.FindQueue, FindQueue{Name: n, Managed: managed})
 }
 
 func authorizeFind(g ops.Guard) error {
-	if g.Foreign(g.Arg.(*Name).VHost) {
+	if g.Foreign(g.Arg.(*FindQueue).VHost) {
 		return g.RefuseOutside()
 	}
-	if p, ok := PermissionOf(g.Context); ok {
-		return authorizeManaged(g, p)
-	}
-	return g.CheckTarget()
+	return unlessManaged(ops.Guard.CheckTarget)(g)
 }
 
 // ownsQueue reports whether a queue has a generated name and is exclusive to a connection. Such a queue that is gone
@@ -123,12 +137,12 @@ func ownsQueue(g ops.Guard, n Name, owner Owner) (bool, error) {
 }
 
 // checkQueue checks the permission in the entry. A connection needs no ACL for its own generated queues.
-func checkQueue(g ops.Guard, n Name, owner Owner) error {
+func checkQueue(g ops.Guard, checks *Checks, n Name, owner Owner) error {
 	own, err := ownsQueue(g, n, owner)
 	if err != nil {
 		return err
 	}
-	return guardQueue(g, objectAccess(g.Op.Permission, n, own), nil)
+	return guardQueue(g, checks, objectAccess(g.Op.Permission, n, own), nil)
 }
 
 // creating also accepts the ACL to create topics on the cluster, as CreateTopic does, unless an ACL denies the name.
@@ -154,13 +168,13 @@ func authorizeDeclareQueue(g ops.Guard) error {
 	d := g.Arg.(*DeclareQueue)
 	n := d.Name
 	if d.Passive || strings.HasPrefix(n.Name, ReplyTo+".") { // declaring a reply address only checks it
-		return guardQueue(g, inspecting(g, objectAccess(api.OpDescribe, n, isGenerated(n.Name))), nil)
+		return guardQueue(g, &d.Checks, inspecting(g, objectAccess(api.OpDescribe, n, isGenerated(n.Name))), nil)
 	}
 	source, err := sourceOfDeclaration(g, d)
 	if err != nil {
 		return err
 	}
-	expectSource(g, source)
+	expectSource(&d.Checks, source)
 	if source != "" {
 		return authorizeDeclareSubscription(g, d, source)
 	}
@@ -173,7 +187,7 @@ func authorizeDeclareQueue(g ops.Guard) error {
 	if err := requireAccess(g.Permissions, need); err != nil {
 		return err
 	}
-	recheckWhenFound(g, need)
+	recheckWhenFound(g, &d.Checks, need)
 	if err := checkTakeover(g, d); err != nil {
 		return err
 	}
@@ -191,7 +205,7 @@ func isHarmless(d *DeclareQueue) bool {
 }
 
 // checkTakeover checks the first declaration of a queue that another protocol created. Arguments such as x-expires
-// would delete its messages. Only the topology knows whether those of a stream take effect: see CheckStreamTakeover.
+// would delete its messages. Only the topology knows whether those of a stream take effect: see Checks.StreamTakeover.
 func checkTakeover(g ops.Guard, d *DeclareQueue) error {
 	topic := d.Name.Topic()
 	if isHarmless(d) || !d.Durable || hasAccess(g.Permissions, objectAccess(api.OpDelete, d.Name, false)) {
@@ -203,8 +217,7 @@ func checkTakeover(g ops.Guard, d *DeclareQueue) error {
 	_, err := g.Rest().DescribeTopic(g.Context, topic)
 	if err == nil && d.Arguments["x-queue-type"] == StreamType {
 		p := g.Permissions
-		refuse := func() error { return p.Refuse(api.OpDelete, api.ResourceTopic, topic) }
-		g.Context = context.WithValue(g.Context, takeoverKey{}, refuse)
+		d.Checks.StreamTakeover = func() error { return p.Refuse(api.OpDelete, api.ResourceTopic, topic) }
 		return nil
 	}
 	if err == nil {
@@ -212,17 +225,6 @@ func checkTakeover(g ops.Guard, d *DeclareQueue) error {
 	}
 	if api.CodeOf(err) != api.CodeUnknownTopicOrPartition {
 		return err
-	}
-	return nil
-}
-
-type takeoverKey struct{}
-
-// CheckStreamTakeover refuses the declaration of a stream on an existing topic if it has arguments and the caller may
-// not delete the topic. The topology calls it unless the stream only adopts a plain topic.
-func CheckStreamTakeover(ctx context.Context) error {
-	if refuse, ok := ctx.Value(takeoverKey{}).(func() error); ok {
-		return refuse()
 	}
 	return nil
 }
@@ -235,7 +237,7 @@ func authorizeDeclareExchange(g ops.Guard) error {
 	if err := requireAccess(g.Permissions, creating(g, exchangeAccess(api.OpCreate, d.Name))); err != nil {
 		return err
 	}
-	return checkForwarding(g, exchangeAccess(api.OpRead, d.Name), d.Arguments["alternate-exchange"], nil)
+	return checkForwarding(g, &d.Checks, exchangeAccess(api.OpRead, d.Name), d.Arguments["alternate-exchange"], nil)
 }
 
 func authorizeDeleteExchange(g ops.Guard) error {

@@ -22,7 +22,7 @@ func authorizeConsume(g ops.Guard) error {
 		return err
 	}
 	need := objectAccess(api.OpRead, c.Queue, own)
-	return guardQueue(g, need, guardReceiver(g, c, need).found)
+	return guardQueue(g, &c.Checks, need, guardReceiver(g, c, need).found)
 }
 
 func guardReceiver(g ops.Guard, c *Consume, need destination.Access) *guardedReceiver {

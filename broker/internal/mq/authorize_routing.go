@@ -89,7 +89,7 @@ func authorizePublish(g ops.Guard) error {
 	}
 	for key := range routingKeys(m) {
 		if denial := indirectDenial(g.Permissions, p.VHost, key); denial != nil {
-			g.Context = WithChecks(g.Context, Checks{Topics: denial})
+			p.deniedViaTopics = denial
 			break
 		}
 	}
@@ -111,9 +111,13 @@ func checkSending(p ops.Permissions, vhost string, m *Message) error {
 	return nil
 }
 
-// CheckRouted completes the authorisation of a message that the default exchange has routed. A name that was free at
-// the first check may have become that of a plain topic, which no permission covers.
-func (p *Publish) CheckRouted(to []Destination) error {
+// CheckRouted completes the authorisation of a message that has been routed. It may have reached TopicExchange through
+// other exchanges. At the default exchange, a name that was free at the first check may have become that of a plain
+// topic, which no permission covers.
+func (p *Publish) CheckRouted(to []Destination, via Passage) error {
+	if via.ViaTopics && p.deniedViaTopics != nil {
+		return p.deniedViaTopics()
+	}
 	if p.writer.Who == nil || p.Message.Exchange != "" && p.Queue == "" {
 		return nil
 	}
@@ -166,7 +170,7 @@ func routingKeys(m *Message) iter.Seq[string] {
 func checkDeadLetters(g ops.Guard, read destination.Access, d *DeclareQueue) error {
 	exchange, key := d.Arguments["x-dead-letter-exchange"], d.Arguments["x-dead-letter-routing-key"]
 	d.Confined = exchange == "" && !forwardsByACL(g.Permissions, d.Name.VHost, key)
-	return checkForwarding(g, read, exchange, key)
+	return checkForwarding(g, &d.Checks, read, exchange, key)
 }
 
 // forwardsByACL reports whether ACLs alone let a caller pass messages on to the default exchange. key may be nil.
@@ -178,14 +182,14 @@ func forwardsByACL(p ops.Permissions, vhost string, key any) bool {
 
 // checkForwarding checks a call after which the broker reads messages and passes them on to an exchange, unless that is
 // nil.
-func checkForwarding(g ops.Guard, read destination.Access, exchange, key any) error {
+func checkForwarding(g ops.Guard, checks *Checks, read destination.Access, exchange, key any) error {
 	if exchange == nil {
 		return nil
 	}
 	to := Name{read.Name.VHost, string(Text(exchange))}
-	check := requireLater(g.Permissions, read, forwarding(to, key))
-	g.Context = WithChecks(g.Context, Checks{Topics: indirectDenial(g.Permissions, to.VHost, key), Lasting: check})
-	return check()
+	checks.Topics = indirectDenial(g.Permissions, to.VHost, key)
+	checks.Lasting = requireLater(g.Permissions, read, forwarding(to, key))
+	return checks.Lasting()
 }
 
 func authorizeBinding(g ops.Guard) (err error) {
@@ -196,7 +200,7 @@ func authorizeBinding(g ops.Guard) (err error) {
 	if !b.ToExchange {
 		write.Use = destination.BoundQueue
 		write.Implied, err = ownsQueue(g, to, b.Owner)
-		recheckWhenFound(g, write)
+		recheckWhenFound(g, &b.Checks, write)
 	}
 	switch {
 	case err != nil:
@@ -205,10 +209,9 @@ func authorizeBinding(g ops.Guard) (err error) {
 		return requireAccess(g.Permissions, write)
 	case b.Delete:
 		return requireAccess(g.Permissions, read, write)
-	case b.ToExchange:
-		return checkForwarding(g, read, b.Destination, nil) // with CC, a message of any key can match the binding
+	case b.ToExchange: // with CC, a message of any key can match the binding
+		return checkForwarding(g, &b.Checks, read, b.Destination, nil)
 	}
-	check := requireLater(g.Permissions, read, write)
-	g.Context = WithChecks(g.Context, Checks{Lasting: check})
-	return check()
+	b.Checks.Lasting = requireLater(g.Permissions, read, write)
+	return b.Checks.Lasting()
 }

@@ -83,38 +83,38 @@ func precheckQueue(g ops.Guard, byName destination.Access) error {
 }
 
 // guardQueue checks an access to a queue now, and again when the queue is found. found may be nil.
-func guardQueue(g ops.Guard, byName destination.Access, found func(queueAccess)) error {
+func guardQueue(g ops.Guard, checks *Checks, byName destination.Access, found func(queueAccess)) error {
 	p := g.Permissions
-	g.Context = withSourceCheck(g.Context, func(source string) error {
+	checks.Source = func(source string) error {
 		need := queueAccess{byName, source}
 		if found != nil {
 			found(need)
 		}
 		return need.require(p)
-	})
+	}
 	return precheckQueue(g, byName)
 }
 
 // expectSource keeps a call from any queue whose source is not the one for which it is authorised.
-func expectSource(g ops.Guard, expected string) {
-	g.Context = withSourceCheck(g.Context, func(source string) error {
+func expectSource(checks *Checks, expected string) {
+	checks.Source = func(source string) error {
 		if source != expected {
 			return Refuse(PreconditionFailed, "the queue is, or was, a subscription to a topic, which this call did not expect")
 		}
 		return nil
-	})
+	}
 }
 
 // recheckWhenFound checks an access again when the topology has found the queue, after any earlier check of its source.
 // A name that is free now may by then be that of a plain topic, which no permission covers.
-func recheckWhenFound(g ops.Guard, need destination.Access) {
-	p, earlier := g.Permissions, g.Context
-	g.Context = withSourceCheck(earlier, func(source string) error {
-		if err := CheckSource(earlier, source); err != nil {
+func recheckWhenFound(g ops.Guard, checks *Checks, need destination.Access) {
+	p, earlier := g.Permissions, *checks
+	checks.Source = func(source string) error {
+		if err := earlier.CheckSource(source); err != nil {
 			return err
 		}
 		return requireAccess(p, need)
-	})
+	}
 }
 
 // sourceOfDeclaration returns the topic of the subscription that a declaration concerns, or "".

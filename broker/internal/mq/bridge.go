@@ -36,6 +36,8 @@ type Passage struct {
 	Delay   time.Duration
 	// Meter is that of the exchange at which the routing began, whichever that is. It may be nil.
 	Meter *rate.Meter
+	// ViaTopics is as in Destination, and is also set if no queue gets the message.
+	ViaTopics bool
 }
 
 // BridgeCopy is what a Bridge stores in place of a message.

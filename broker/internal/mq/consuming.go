@@ -22,6 +22,9 @@ type Consume struct {
 	Receiver Receiver
 	// Stream is nil for a consumer that cannot read a stream.
 	Stream *StreamOptions
+
+	Managed *Permission
+	Checks  Checks
 }
 
 // ConsumerInfo describes a consumer to its queue and to operators.
@@ -129,6 +132,8 @@ type GetMessage struct {
 	Queue Name
 	Owner Owner
 	NoAck bool // as in ConsumerInfo
+
+	Checks Checks
 }
 
 // Got is the result of GetMessage. Message is nil if the queue is empty.
@@ -142,6 +147,8 @@ type Got struct {
 type PurgeReady struct {
 	Queue Name
 	Owner Owner
+
+	Checks Checks
 }
 
 // Browse asks for a page of a queue. It includes unacknowledged messages, but not delayed or expired ones.
@@ -150,6 +157,8 @@ type Browse struct {
 	Owner    Owner
 	Selector string
 	From     int64 // 0, or the previous Page.Next
+
+	Checks Checks
 }
 
 // Page is the result of Browse. It may be empty before the end. Its tokens cannot be settled.

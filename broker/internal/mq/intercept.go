@@ -49,9 +49,15 @@ func (o *observer) Deliver(from Consumer, deliveries []Delivery) {
 	o.Receiver.Deliver(from, deliveries)
 }
 
+// FindQueue names a queue to look up.
+type FindQueue struct {
+	Name
+	Managed *Permission
+}
+
 // Finder looks up declared queues for interceptors. Unlike Directory.Queue, it ignores those of other protocols.
 type Finder interface {
-	FindQueue(context.Context, Name) (*Queue, error)
+	FindQueue(context.Context, FindQueue) (*Queue, error)
 }
 
 type changeKey struct{}

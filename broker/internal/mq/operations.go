@@ -38,7 +38,7 @@ var (
 	OpDeleteQueue = ops.Declare(Topology.DeleteQueue, &ops.Op{Name: "DeleteQueue",
 		Resource: api.ResourceTopic, Permission: api.OpDelete, Authorize: unlessManaged(func(g ops.Guard) error {
 			d := g.Arg.(*DeleteQueue)
-			return checkQueue(g, d.Name, d.Owner)
+			return checkQueue(g, &d.Checks, d.Name, d.Owner)
 		}),
 		Tenant: ops.InArg, Quota: ops.Mutations,
 		Mutations: func(c *ops.Call) int { return c.Partitions(c.Arg.(*DeleteQueue).Name.Topic()) },
@@ -94,7 +94,7 @@ var (
 	OpGetMessage = ops.Declare(Consuming.GetMessage, &ops.Op{Name: "GetMessage",
 		Resource: api.ResourceTopic, Permission: api.OpRead, Authorize: func(g ops.Guard) error {
 			get := g.Arg.(*GetMessage)
-			return checkQueue(g, get.Queue, get.Owner)
+			return checkQueue(g, &get.Checks, get.Queue, get.Owner)
 		},
 		Tenant: ops.InArg | ops.InResult, Quota: ops.FetchBytes, Routed: func(c *ops.Call) (messages, bytes int) {
 			if got := c.Result.(*Got); got.Message != nil {
@@ -105,13 +105,13 @@ var (
 	OpBrowseQueue = ops.Declare(Consuming.BrowseQueue, &ops.Op{Name: "BrowseQueue",
 		Resource: api.ResourceTopic, Permission: api.OpRead, Authorize: func(g ops.Guard) error {
 			b := g.Arg.(*Browse)
-			return checkQueue(g, b.Queue, b.Owner)
+			return checkQueue(g, &b.Checks, b.Queue, b.Owner)
 		},
 		Tenant: ops.InArg, Quota: ops.FetchBytes})
 	OpPurgeReady = ops.Declare(Consuming.PurgeReady, &ops.Op{Name: "PurgeReady",
 		Resource: api.ResourceTopic, Permission: api.OpRead, Authorize: func(g ops.Guard) error {
 			p := g.Arg.(*PurgeReady)
-			return checkQueue(g, p.Queue, p.Owner)
+			return checkQueue(g, &p.Checks, p.Queue, p.Owner)
 		},
 		Tenant: ops.InArg, Audited: true, BeforeAudit: watchRoutine,
 		Audit: func(c *ops.Call) ops.Event { return auditRemoval(c, c.Arg.(*PurgeReady).Queue) }})

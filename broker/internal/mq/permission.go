@@ -1,8 +1,6 @@
 package mq
 
 import (
-	"context"
-
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/destination"
 )
@@ -27,6 +25,9 @@ const (
 
 // Permission is what a client needs for an object that its front end manages for it, such as the queue and the binding
 // of a subscription. The zero value needs no ACL.
+//
+// If the field Managed of a request is not nil, the authorizer checks that permission in place of the ACLs of the
+// objects that the request names. A front end must never take it from a client.
 type Permission struct {
 	Operation api.Operation
 	// Name is a queue or exchange of the default virtual host or, with Topic, a binding key of its TopicExchange.
@@ -38,22 +39,14 @@ type Permission struct {
 	BindingKey *string
 }
 
-type permissionKey struct{}
-
-// WithPermission returns a context in which FindQueue, DeclareQueue, DeleteQueue, AlterBinding and Consume check p, in
-// place of the ACLs of the objects that they name.
-func WithPermission(ctx context.Context, p Permission) context.Context {
-	return context.WithValue(ctx, permissionKey{}, p)
-}
-
-// PermissionOf returns what WithPermission has set.
-func PermissionOf(ctx context.Context) (Permission, bool) {
-	p, ok := ctx.Value(permissionKey{}).(Permission)
-	return p, ok
-}
-
-// Checks are the parts of a call's authorisation that depend on the topology. Either may be nil. They do not block.
+// Checks are the parts of a call's authorisation that depend on the topology. The authorizer sets them in the request,
+// and the implementation must apply them. Each may be nil, and none blocks.
 type Checks struct {
+	// Source is the function behind CheckSource.
+	Source func(source string) error
+	// StreamTakeover returns the error of a declaration with arguments on an existing topic that the caller may not
+	// delete. The topology calls it unless the stream only adopts a plain topic.
+	StreamTakeover func() error
 	// Topics returns the error of a call that would lead messages into TopicExchange through other exchanges.
 	Topics func() error
 	// Lasting returns an error once the caller has lost a permission for the binding or the dead-letter exchange that
@@ -61,17 +54,13 @@ type Checks struct {
 	Lasting func() error
 }
 
-type checksKey struct{}
-
-// WithChecks returns a context in which Publish, DeclareQueue, DeclareExchange and AlterBinding apply c.
-func WithChecks(ctx context.Context, c Checks) context.Context {
-	return context.WithValue(ctx, checksKey{}, c)
-}
-
-// ChecksOf returns what WithChecks has set.
-func ChecksOf(ctx context.Context) Checks {
-	c, _ := ctx.Value(checksKey{}).(Checks)
-	return c
+// CheckSource completes the authorisation of a call that has found or is about to create its queue. source is
+// Queue.Source. The ACLs that apply depend on it, and the name may have changed hands since the call began.
+func (c Checks) CheckSource(source string) error {
+	if c.Source == nil {
+		return nil
+	}
+	return c.Source(source)
 }
 
 // VirtualTopic returns the JMS topic that feeds a queue named Consumer.NAME.VirtualTopic.REST.

@@ -42,6 +42,8 @@ type Publish struct {
 	Producer ops.Producer
 
 	writer ops.Permissions // see Writer
+	// deniedViaTopics is Checks.Topics. See CheckRouted.
+	deniedViaTopics func() error
 }
 
 // SetProducer implements ops.Producing. It keeps the protocol that the front end has set.

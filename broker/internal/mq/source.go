@@ -1,10 +1,6 @@
 package mq
 
-import (
-	"context"
-
-	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
-)
+import "github.com/flotilla-log/flotilla/broker/internal/tenancy"
 
 const (
 	// SourceArgument is the queue argument that makes a queue a subscription to a topic of the same tenant.
@@ -25,19 +21,4 @@ func (q *Queue) Source() string {
 		return ""
 	}
 	return q.Topic
-}
-
-type sourceCheckKey struct{}
-
-func withSourceCheck(ctx context.Context, check func(source string) error) context.Context {
-	return context.WithValue(ctx, sourceCheckKey{}, check)
-}
-
-// CheckSource completes the authorisation of a call, when the topology has found or is about to create its queue.
-// source is Queue.Source. The ACLs that apply depend on it, and the name may have changed hands since the call began.
-func CheckSource(ctx context.Context, source string) error {
-	if check, ok := ctx.Value(sourceCheckKey{}).(func(string) error); ok {
-		return check(source)
-	}
-	return nil
 }

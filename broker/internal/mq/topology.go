@@ -204,6 +204,9 @@ type DeclareQueue struct {
 	// Imported drops the arguments that only other types of queues have, instead of refusing them.
 	Imported bool
 	Owner    Owner
+
+	Managed *Permission
+	Checks  Checks
 }
 
 // DeleteQueue deletes a queue and its bindings, and cancels its consumers.
@@ -211,6 +214,9 @@ type DeleteQueue struct {
 	Name              Name
 	IfUnused, IfEmpty bool
 	Owner             Owner
+
+	Managed *Permission
+	Checks  Checks
 }
 
 // Exchange routes messages to queues and other exchanges.
@@ -237,6 +243,8 @@ func (e *Exchange) Alternate() (name string, ok bool) {
 type DeclareExchange struct {
 	Exchange
 	Passive bool
+
+	Checks Checks
 }
 
 // DeleteExchange deletes an exchange and its bindings. Deleting a missing exchange succeeds.
@@ -258,6 +266,9 @@ type AlterBinding struct {
 	Binding
 	Delete bool
 	Owner  Owner
+
+	Managed *Permission
+	Checks  Checks
 }
 
 // VHost is a namespace for exchanges, queues and policies.

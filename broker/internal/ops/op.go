@@ -11,6 +11,7 @@
 //	call.go      what an interceptor sees of a call
 //	chain.go     how a call passes the interceptors
 //	broker.go    api.Broker on top of the chain
+//	options.go   the calls of api.Queues that have options
 //	table_*.go   the entries of api.Broker, by subject
 //	partial.go   calls that are refused for some of their partitions
 //	settings.go  the permissions that settings of topics and groups need

@@ -3,6 +3,7 @@ package ops
 import (
 	"context"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/account"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
@@ -48,18 +49,36 @@ func (g Guard) CheckTag(tag account.Tag, name string) error {
 	return g.CheckConfined(name)
 }
 
-type acceptTagsKey struct{}
+// tagAccepted is the argument of a call that a tag may authorize.
+type tagAccepted struct{}
 
-// AcceptTags returns a context in which Status accepts account.Monitoring, and MayAlterCluster account.Administrator.
-// The front end must pass on no more of the result than RabbitMQ shows.
-func AcceptTags(ctx context.Context) context.Context {
-	return context.WithValue(ctx, acceptTagsKey{}, true)
+// StatusForMonitoring is Status, and also accepts a caller with account.Monitoring. The front end must pass on no more
+// of the result than RabbitMQ shows.
+func StatusForMonitoring(ctx context.Context, b api.Broker) (api.ClusterStatus, error) {
+	chain, ok := b.(*chained)
+	if !ok {
+		return b.Status(ctx)
+	}
+	return call1(ctx, chain, Status, func(next api.Broker, ctx context.Context, _ tagAccepted) (api.ClusterStatus, error) {
+		return StatusForMonitoring(ctx, next)
+	}, tagAccepted{})
 }
 
-// orAcceptedTag returns the Op.Authorize of an operation that AcceptTags opens to a tag.
+// MayAdminister is MayAlterCluster, and also accepts a caller with account.Administrator.
+func MayAdminister(ctx context.Context, b api.Broker) error {
+	chain, ok := b.(*chained)
+	if !ok {
+		return b.MayAlterCluster(ctx)
+	}
+	return do1(ctx, chain, MayAlterCluster, func(next api.Broker, ctx context.Context, _ tagAccepted) error {
+		return MayAdminister(ctx, next)
+	}, tagAccepted{})
+}
+
+// orAcceptedTag returns the Op.Authorize of an operation that the argument tagAccepted opens to a tag.
 func orAcceptedTag(tag account.Tag) func(Guard) error {
 	return func(g Guard) error {
-		if g.Context.Value(acceptTagsKey{}) != nil && g.HasTag(tag) {
+		if _, accepted := g.Arg.(*tagAccepted); accepted && g.HasTag(tag) {
 			return nil
 		}
 		return g.CheckTarget()

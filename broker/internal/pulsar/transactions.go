@@ -150,9 +150,10 @@ func End(ctx context.Context, b api.Broker, id TransactionID, commit bool) error
 	return err
 }
 
-// AppendFunc appends one transactional batch with these numbers, and waits for the outcome. ctx must be passed to the
-// append. It returns how many records the batch has, which is 0 if it has sent none.
-type AppendFunc func(ctx context.Context, producer api.ProducerID, sequence int32) (records int, err error)
+// AppendFunc appends one transactional batch with txn's producer and the sequence, and waits for the outcome. The
+// append must get ctx, and txn's ID as its DerivedTransactionalID. AppendFunc returns how many records the batch has,
+// which is 0 if it has sent none.
+type AppendFunc func(ctx context.Context, txn api.TransactionRef, sequence int32) (records int, err error)
 
 // TransactionalLeader is a Leader whose partition takes part in transactions.
 type TransactionalLeader interface {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -49,8 +50,8 @@ func (r *Redrive) send(ctx context.Context, d *api.Delivery) error {
 		}
 	}
 	// The original message may have fitted only because its producer compressed it.
-	sent, err := r.b.SendMessages(api.WithCompressToFit(ctx), to,
-		[]api.Message{{Key: d.Key, Value: d.Value, Headers: headers}})
+	sent, err := ops.Send(ctx, r.b, to, []api.Message{{Key: d.Key, Value: d.Value, Headers: headers}},
+		ops.SendOptions{CompressToFit: true})
 	if err != nil {
 		return err
 	}

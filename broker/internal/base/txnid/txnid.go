@@ -4,7 +4,6 @@
 package txnid
 
 import (
-	"context"
 	"crypto/sha256"
 	"fmt"
 	"strconv"
@@ -35,16 +34,4 @@ func PulsarSlot(id string) (slot int, ok bool) {
 	}
 	n, err := strconv.ParseUint(number, 10, 16)
 	return int(n), err == nil && n < PulsarSlots
-}
-
-type key struct{}
-
-// With names the transaction of an append whose request has no transactional ID. Such an append needs no ACL on the ID.
-// Only a listener can set this, after it has derived the ID from its client's user.
-func With(ctx context.Context, id string) context.Context { return context.WithValue(ctx, key{}, id) }
-
-// From returns the ID of With, or "".
-func From(ctx context.Context) string {
-	id, _ := ctx.Value(key{}).(string)
-	return id
 }

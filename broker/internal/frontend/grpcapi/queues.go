@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/server/delivery"
 	"github.com/flotilla-log/flotilla/broker/internal/server/grpcdoor"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
@@ -219,8 +220,7 @@ func (s *queuesService) Browse(
 }
 
 func (s *queuesService) Purge(ctx context.Context, req *pb.PurgeQueueRequest) (*pb.PurgeQueueResponse, error) {
-	ctx = api.WithPurgeID(ctx, req.GetPurgeId())
-	if err := brokerOf(ctx).PurgeQueue(ctx, fromQueueRef(req.GetQueue())); err != nil {
+	if err := ops.Purge(ctx, brokerOf(ctx), fromQueueRef(req.GetQueue()), req.GetPurgeId()); err != nil {
 		return nil, toStatus(err)
 	}
 	return &pb.PurgeQueueResponse{}, nil

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/server/grpcdoor"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -43,7 +44,7 @@ func (p *publisher) Publish(ctx context.Context, req *pb.PublishRequest) (*pb.Pu
 			return nil, cmp.Or(noTopic, err)
 		}
 	}
-	sent, err := grpcdoor.BrokerOf(ctx).SendMessages(api.WithAllValid(ctx), r.name, messages)
+	sent, err := ops.Send(ctx, grpcdoor.BrokerOf(ctx), r.name, messages, ops.SendOptions{AllValid: true})
 	if api.CodeOf(err) == api.CodeUnknownTopicOrPartition && err != nil {
 		return nil, notFound(r)
 	}

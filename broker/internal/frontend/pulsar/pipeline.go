@@ -68,6 +68,8 @@ type flight struct {
 	done    chan struct{}
 	base    record.Offset
 	err     error
+
+	transactionalID string // empty outside a transaction
 }
 
 // pipeline stores a producer's entries in order. It appends as an idempotent producer, so the partition refuses every
@@ -196,7 +198,8 @@ func (w *pipeline) append(ctx context.Context, b *record.Builder, limit int, f *
 	if b.Size() > limit {
 		b.SetCompression(record.Zstd)
 	}
-	req := api.AppendRequest{TopicPartition: w.target.TopicPartition, TopicID: w.topic.id[:]}
+	req := api.AppendRequest{TopicPartition: w.target.TopicPartition, TopicID: w.topic.id[:],
+		DerivedTransactionalID: f.transactionalID}
 	if req.Batch, err = b.Take(); err != nil {
 		return err
 	}

@@ -28,14 +28,14 @@ func (w *pipeline) launchInTransaction(limit int) {
 	entries, size := w.next(min(mergedBytes, limit/2))
 	f := &flight{entries: len(entries), before: w.progress, first: true, done: make(chan struct{})}
 	valid := true
-	write := func(ctx context.Context, id api.ProducerID, sequence int32) (int, error) {
-		b := w.unpack(entries, size, record.BuilderOptions{ProducerID: id.ID, ProducerEpoch: id.Epoch,
+	write := func(ctx context.Context, txn api.TransactionRef, sequence int32) (int, error) {
+		b := w.unpack(entries, size, record.BuilderOptions{ProducerID: txn.Producer.ID, ProducerEpoch: txn.Producer.Epoch,
 			BaseSequence: sequence, Attributes: record.Transactional})
 		valid = b != nil
 		if !valid || b.Len() == 0 {
 			return 0, nil
 		}
-		records, sent := b.Len(), &flight{done: make(chan struct{})}
+		records, sent := b.Len(), &flight{transactionalID: txn.TransactionalID, done: make(chan struct{})}
 		if err := w.append(ctx, b, limit, sent); err != nil {
 			return 0, err
 		}

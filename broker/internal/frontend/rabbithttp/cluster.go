@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/mqadmin"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
@@ -67,7 +68,7 @@ func running(b api.BrokerStatus) bool {
 }
 
 func nodes(q *request) ([]object, error) {
-	status, err := q.Broker.Status(q.ctx)
+	status, err := ops.StatusForMonitoring(q.ctx, q.Broker)
 	full := q.server.host.FullDisks()
 	return mqadmin.Map(status.Brokers, func(b api.BrokerStatus) object {
 		return object{"name": nodeName(b.ID), "type": "disc", "running": running(b),

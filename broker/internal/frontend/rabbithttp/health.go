@@ -42,7 +42,7 @@ func localAlarms(q *request) (any, error) {
 
 // quorumCritical errs on the safe side: it fails while any replica is missing, even if a quorum would remain.
 func quorumCritical(q *request) (any, error) {
-	status, err := q.Broker.Status(q.ctx)
+	status, err := ops.StatusForMonitoring(q.ctx, q.Broker)
 	if err != nil {
 		return nil, err
 	}

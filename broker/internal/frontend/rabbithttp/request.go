@@ -8,7 +8,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/mqadmin"
-	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/server/rest"
 )
 
@@ -30,7 +29,6 @@ func (q *request) run(r *route) (any, error) {
 	if err := q.admitUser(); err != nil {
 		return nil, err
 	}
-	q.ctx = ops.AcceptTags(q.ctx)
 	result, err := r.handle(q)
 	if err != nil || q.Method != http.MethodGet {
 		return result, err

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -291,10 +292,11 @@ func (c *call) purgeQueue(ctx context.Context, req *queueRequest) (empty, error)
 	if err != nil {
 		return empty{}, err
 	}
+	id := ""
 	if c.Metadata([]string{}).Level >= feature.PurgeID {
-		ctx = api.WithPurgeID(ctx, c.invocation)
+		id = c.invocation
 	}
-	return empty{}, c.PurgeQueue(ctx, q.Ref())
+	return empty{}, ops.Purge(ctx, c.queues, q.Ref(), id)
 }
 
 type tagQueueRequest struct {

@@ -45,7 +45,7 @@ func (d *Dispatcher) BrowseQueue(ctx context.Context, req mq.Browse) (page mq.Pa
 	}
 	ctx, cancel := d.route.Deadline(ctx)
 	defer cancel()
-	q, err := d.find(ctx, req.Queue, req.Owner)
+	q, err := d.find(ctx, req.Queue, req.Owner, req.Checks)
 	if err != nil {
 		return page, err
 	}

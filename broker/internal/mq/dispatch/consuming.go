@@ -20,7 +20,7 @@ func (d *Dispatcher) Consume(ctx context.Context, req mq.Consume) (mq.Consumer, 
 	req.Prefetch, req.Active = min(max(req.Prefetch, 0), prefetchMax), false
 	ctx, cancel := d.route.Deadline(ctx)
 	defer cancel()
-	q, err := d.find(ctx, req.Queue, req.Owner)
+	q, err := d.find(ctx, req.Queue, req.Owner, req.Checks)
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func (d *Dispatcher) registerMerged(ctx context.Context, q *mq.Queue, n int32, c
 func (d *Dispatcher) GetMessage(ctx context.Context, req mq.GetMessage) (mq.Got, error) {
 	ctx, cancel := d.route.Deadline(ctx)
 	defer cancel()
-	q, err := d.find(ctx, req.Queue, req.Owner)
+	q, err := d.find(ctx, req.Queue, req.Owner, req.Checks)
 	switch {
 	case err != nil:
 		return mq.Got{}, err
@@ -80,13 +80,19 @@ func (d *Dispatcher) get(ctx context.Context, q *mq.Queue, req mq.GetMessage) (m
 }
 
 // find returns a queue that a connection may use.
-func (d *Dispatcher) find(ctx context.Context, name mq.Name, owner mq.Owner) (*mq.Queue, error) {
+func (d *Dispatcher) find(ctx context.Context, name mq.Name, owner mq.Owner, checks mq.Checks) (*mq.Queue, error) {
 	q, err := d.cfg.Directory.Queue(ctx, name)
-	if err == nil && q.Exclusive && q.Owner != owner {
+	if err != nil {
+		return nil, err
+	}
+	if err := checks.CheckSource(q.Source()); err != nil {
+		return nil, err
+	}
+	if q.Exclusive && q.Owner != owner {
 		return nil, mq.Refuse(mq.Locked, "cannot obtain exclusive access to locked queue '%s' in vhost '%s'",
 			name.Name, name.VHost)
 	}
-	return q, err
+	return q, nil
 }
 
 // atHome makes a call to a part's home after this broker's settlements are stored. The call must be idempotent.

@@ -16,7 +16,7 @@ const purgesAtOnce = 8
 func (d *Dispatcher) PurgeReady(ctx context.Context, req mq.PurgeReady) (count int64, err error) {
 	ctx, cancel := d.route.Deadline(ctx)
 	defer cancel()
-	q, err := d.find(ctx, req.Queue, req.Owner)
+	q, err := d.find(ctx, req.Queue, req.Owner, req.Checks)
 	if err != nil {
 		return 0, err
 	}

@@ -46,7 +46,7 @@ func (c *Conn) claim(name string, arguments mq.Table) error {
 	}
 	definition := mq.QueueDefinition{Name: inVHost(name), Exclusive: true, Arguments: arguments}
 	for began, wait := time.Now(), claimWait; ; {
-		_, err := c.declare(c.ctx, definition)
+		_, err := c.declare(nil, definition)
 		if mq.RefusalOf(err) != mq.Locked || time.Since(began) > wait {
 			return err
 		}

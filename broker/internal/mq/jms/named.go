@@ -2,7 +2,6 @@ package jms
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"strconv"
@@ -88,7 +87,7 @@ func (k *Consumer) joinNamed() error {
 	case k.NoLocal && (k.Global || c.clientID == ""):
 		return Errorf(Invalid, "a named subscription with noLocal needs a client ID")
 	}
-	read := c.onTopic(api.OpRead, k.Destination.Name)
+	read := onTopic(api.OpRead, k.Destination.Name)
 	for tries := 3; ; tries-- {
 		q, err := c.prepareNamed(read, k.Subscription)
 		if err == nil {
@@ -115,7 +114,7 @@ func (c *Conn) hasLiteralTopic(s Subscription) bool {
 }
 
 // prepareNamed returns the queue of a subscription. It replaces one with another topic or selector, as JMS demands.
-func (c *Conn) prepareNamed(read context.Context, s Subscription) (none mq.Queue, _ error) {
+func (c *Conn) prepareNamed(read *mq.Permission, s Subscription) (none mq.Queue, _ error) {
 	name := subscriptionQueue(c.clientID, s)
 	q, err := c.findIn(read, name)
 	switch {
@@ -127,7 +126,7 @@ func (c *Conn) prepareNamed(read context.Context, s Subscription) (none mq.Queue
 		return none, err
 	}
 	if s.Durable {
-		if err := c.require(c.onTopic(api.OpCreate, s.Destination.Name)); err != nil {
+		if err := c.require(onTopic(api.OpCreate, s.Destination.Name)); err != nil {
 			return none, err
 		}
 		if err := c.prepareDeadLetters(); err != nil {
@@ -166,7 +165,7 @@ func (c *Conn) checkCreator(s Subscription, q *mq.Queue) error {
 	if creator, ok := q.Arguments[userArgument]; !ok || c.encrypted && creator == c.user {
 		return nil
 	}
-	err := c.require(c.onTopic(api.OpDelete, s.describedBy(q.Arguments).Destination.Name))
+	err := c.require(onTopic(api.OpDelete, s.describedBy(q.Arguments).Destination.Name))
 	if CodeOf(err) == Forbidden {
 		return Errorf(Forbidden, "the subscription %q belongs to another user: %v", s.Name, err)
 	}
@@ -178,7 +177,7 @@ func (c *Conn) deleteNamed(s Subscription, q *mq.Queue) error {
 	if err := c.checkCreator(s, q); err != nil {
 		return err
 	}
-	return c.deleteUnused(c.onTopic(api.OpRead, s.Destination.Name), subscriptionQueue(c.clientID, s),
+	return c.deleteUnused(onTopic(api.OpRead, s.Destination.Name), subscriptionQueue(c.clientID, s),
 		fmt.Sprintf("the subscription %q", s.Name))
 }
 
@@ -197,7 +196,7 @@ func (c *Conn) findDurable(name string, global bool) (Subscription, *mq.Queue, e
 		return s, nil, err
 	}
 	found := s.describedBy(q.Arguments)
-	if err := c.require(c.onTopic(api.OpRead, found.Destination.Name)); err != nil {
+	if err := c.require(onTopic(api.OpRead, found.Destination.Name)); err != nil {
 		return s, nil, err
 	}
 	return found, q, c.checkJoin(found, q)

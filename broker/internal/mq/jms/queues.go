@@ -1,7 +1,6 @@
 package jms
 
 import (
-	"context"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -25,48 +24,51 @@ func durableQueue(name string) mq.QueueDefinition {
 	return mq.QueueDefinition{Name: inVHost(name), Durable: true, Arguments: arguments}
 }
 
+// A call with a nil *mq.Permission needs the ACLs of the objects that it names.
+
 // unchecked is for calls that need no ACL.
-func (c *Conn) unchecked() context.Context { return mq.WithPermission(c.ctx, mq.Permission{}) }
+func unchecked() *mq.Permission { return &mq.Permission{} }
 
 // onTopic is for calls that need a permission on the topics that match a pattern.
-func (c *Conn) onTopic(op api.Operation, pattern string) context.Context {
-	return mq.WithPermission(c.ctx, mq.Permission{Operation: op, Name: mq.BindingKey(pattern), Topic: true})
+func onTopic(op api.Operation, pattern string) *mq.Permission {
+	return &mq.Permission{Operation: op, Name: mq.BindingKey(pattern), Topic: true}
 }
 
 // onQueue is for the first check of a queue that the client has named.
-func (c *Conn) onQueue(op api.Operation, name string) context.Context {
-	return mq.WithPermission(c.ctx, mq.Permission{Operation: op, Name: name, Queue: true})
+func onQueue(op api.Operation, name string) *mq.Permission {
+	return &mq.Permission{Operation: op, Name: name, Queue: true}
 }
 
 // readingExchange is for calls that need the permission to bind a queue to an exchange.
-func (c *Conn) readingExchange(exchange, key string) context.Context {
+func readingExchange(exchange, key string) *mq.Permission {
 	if exchange == mq.TopicExchange {
-		return mq.WithPermission(c.ctx, mq.Permission{Operation: api.OpRead, Name: key, Topic: true})
+		return &mq.Permission{Operation: api.OpRead, Name: key, Topic: true}
 	}
-	return mq.WithPermission(c.ctx, mq.Permission{Operation: api.OpRead, Name: exchange, BindingKey: &key})
+	return &mq.Permission{Operation: api.OpRead, Name: exchange, BindingKey: &key}
 }
 
 // find looks at this broker's copy of the declared queues. It checks no ACL.
-func (c *Conn) find(name string) (*mq.Queue, error) { return c.findIn(c.unchecked(), name) }
+func (c *Conn) find(name string) (*mq.Queue, error) { return c.findIn(unchecked(), name) }
 
-func (c *Conn) findIn(ctx context.Context, name string) (*mq.Queue, error) {
-	return invoke(ctx, c, mq.OpFindQueue, mq.Finder.FindQueue, inVHost(name))
+func (c *Conn) findIn(need *mq.Permission, name string) (*mq.Queue, error) {
+	return invoke(c.ctx, c, mq.OpFindQueue, mq.Finder.FindQueue, mq.FindQueue{Name: inVHost(name), Managed: need})
 }
 
-func (c *Conn) declare(ctx context.Context, d mq.QueueDefinition) (mq.QueueStatus, error) {
-	return invoke(ctx, c, mq.OpDeclareQueue, mq.Topology.DeclareQueue, mq.DeclareQueue{QueueDefinition: d, Owner: c.owner})
+func (c *Conn) declare(need *mq.Permission, d mq.QueueDefinition) (mq.QueueStatus, error) {
+	return invoke(c.ctx, c, mq.OpDeclareQueue, mq.Topology.DeclareQueue,
+		mq.DeclareQueue{QueueDefinition: d, Owner: c.owner, Managed: need})
 }
 
 // inspect asks a queue's home. It also finds the queues of other protocols.
-func (c *Conn) inspect(ctx context.Context, name string) (mq.QueueStatus, error) {
-	return invoke(ctx, c, mq.OpDeclareQueue, mq.Topology.DeclareQueue,
-		mq.DeclareQueue{QueueDefinition: mq.QueueDefinition{Name: inVHost(name)}, Passive: true, Owner: c.owner})
+func (c *Conn) inspect(need *mq.Permission, name string) (mq.QueueStatus, error) {
+	return invoke(c.ctx, c, mq.OpDeclareQueue, mq.Topology.DeclareQueue, mq.DeclareQueue{
+		QueueDefinition: mq.QueueDefinition{Name: inVHost(name)}, Passive: true, Owner: c.owner, Managed: need})
 }
 
 func (c *Conn) exists(name string) (bool, error) {
 	_, err := c.find(name)
 	if mq.RefusalOf(err) == mq.NotFound {
-		_, err = c.inspect(c.unchecked(), name)
+		_, err = c.inspect(unchecked(), name)
 	}
 	if refusal := mq.RefusalOf(err); refusal == mq.NotFound || refusal == mq.Locked {
 		return refusal == mq.Locked, nil
@@ -74,24 +76,25 @@ func (c *Conn) exists(name string) (bool, error) {
 	return err == nil, err
 }
 
-func (c *Conn) bind(ctx context.Context, b mq.Binding) error {
+func (c *Conn) bind(need *mq.Permission, b mq.Binding) error {
 	b.VHost = mq.DefaultVHost
-	_, err := invoke(ctx, c, mq.OpAlterBinding, mq.Topology.AlterBinding, mq.AlterBinding{Binding: b, Owner: c.owner})
+	_, err := invoke(c.ctx, c, mq.OpAlterBinding, mq.Topology.AlterBinding,
+		mq.AlterBinding{Binding: b, Owner: c.owner, Managed: need})
 	return err
 }
 
-func (c *Conn) deleteUnused(ctx context.Context, name, title string) error {
-	_, err := invoke(ctx, c, mq.OpDeleteQueue, mq.Topology.DeleteQueue,
-		mq.DeleteQueue{Name: inVHost(name), IfUnused: true, Owner: c.owner})
+func (c *Conn) deleteUnused(need *mq.Permission, name, title string) error {
+	_, err := invoke(c.ctx, c, mq.OpDeleteQueue, mq.Topology.DeleteQueue,
+		mq.DeleteQueue{Name: inVHost(name), IfUnused: true, Owner: c.owner, Managed: need})
 	if mq.RefusalOf(err) == mq.PreconditionFailed {
 		return Errorf(InUse, "%s has a consumer", title)
 	}
 	return err
 }
 
-// require checks the permission in a context.
-func (c *Conn) require(ctx context.Context) error {
-	if _, err := c.findIn(ctx, ""); mq.RefusalOf(err) != mq.NotFound {
+// require checks a permission.
+func (c *Conn) require(need *mq.Permission) error {
+	if _, err := c.findIn(need, ""); mq.RefusalOf(err) != mq.NotFound {
 		return err
 	}
 	return nil
@@ -112,7 +115,7 @@ func (c *Conn) prepare(d Destination, o QueueOptions) error {
 		return err
 	}
 	if !strings.HasPrefix(name, "amq.") { // generated names are no secret to a client that knows them
-		if err := c.require(c.onQueue(api.OpDescribe, name)); err != nil {
+		if err := c.require(onQueue(api.OpDescribe, name)); err != nil {
 			return err
 		}
 	}
@@ -134,7 +137,7 @@ func (c *Conn) isPlainTopic(name string) bool {
 	if _, err := c.find(name); mq.RefusalOf(err) != mq.NotFound {
 		return false
 	}
-	status, err := c.inspect(c.unchecked(), name)
+	status, err := c.inspect(unchecked(), name)
 	return err == nil && status.Stream
 }
 
@@ -145,8 +148,8 @@ func (c *Conn) createQueue(name string, o QueueOptions) error {
 	if err := o.check(Destination{Kind: Queue, Name: name}); err != nil {
 		return err
 	}
-	ctx := mq.WithPermission(c.ctx, mq.Permission{Operation: api.OpCreate, Name: name})
-	if err := c.require(ctx); err != nil {
+	need := &mq.Permission{Operation: api.OpCreate, Name: name}
+	if err := c.require(need); err != nil {
 		return err
 	}
 	if name == DeadLetterQueue { // all queues depend on it
@@ -158,7 +161,7 @@ func (c *Conn) createQueue(name string, o QueueOptions) error {
 			return err
 		}
 	}
-	if err := c.ensure(ctx, definition); err != nil {
+	if err := c.ensure(need, definition); err != nil {
 		return err
 	}
 	if err := c.feed(name); CodeOf(err) != Forbidden { // the first consumer has the permission
@@ -173,21 +176,21 @@ func (c *Conn) feed(queue string) error {
 	if !ok {
 		return nil
 	}
-	return c.bind(c.onTopic(api.OpRead, topic),
+	return c.bind(onTopic(api.OpRead, topic),
 		mq.Binding{Source: mq.TopicExchange, Key: mq.BindingKey(topic), Destination: queue})
 }
 
 // declareSubscription declares a queue that is a subscription to a topic. Its dead letters go only where the client
 // says, because the readers of DeadLetterQueue may not be allowed to read that topic.
 func (c *Conn) declareSubscription(name string, o QueueOptions) error {
-	_, err := c.declare(c.ctx, mq.QueueDefinition{Name: inVHost(name), Durable: true, Exclusive: o.Exclusive,
+	_, err := c.declare(nil, mq.QueueDefinition{Name: inVHost(name), Durable: true, Exclusive: o.Exclusive,
 		AutoDelete: o.AutoDelete, Arguments: o.Arguments})
 	return err
 }
 
 // ensure declares a queue. It also accepts a queue that another client has just declared with other arguments.
-func (c *Conn) ensure(ctx context.Context, d mq.QueueDefinition) error {
-	_, err := c.declare(ctx, d)
+func (c *Conn) ensure(need *mq.Permission, d mq.QueueDefinition) error {
+	_, err := c.declare(need, d)
 	if mq.RefusalOf(err) == mq.PreconditionFailed {
 		if exists, _ := c.exists(d.Name.Name); exists {
 			return nil
@@ -201,5 +204,5 @@ func (c *Conn) prepareDeadLetters() error {
 	if exists, err := c.exists(DeadLetterQueue); exists || err != nil {
 		return err
 	}
-	return c.ensure(c.unchecked(), durableQueue(DeadLetterQueue))
+	return c.ensure(unchecked(), durableQueue(DeadLetterQueue))
 }

@@ -2,7 +2,6 @@ package jms
 
 import (
 	"cmp"
-	"context"
 	"encoding/hex"
 	"strconv"
 	"strings"
@@ -135,7 +134,7 @@ func (k *Consumer) joinQueue() error {
 		}
 	}
 	if !strings.HasPrefix(k.queue, "amq.") { // a refused consumer must create nothing
-		if err := c.require(c.onQueue(api.OpRead, k.queue)); err != nil {
+		if err := c.require(onQueue(api.OpRead, k.queue)); err != nil {
 			return err
 		}
 	}
@@ -166,7 +165,7 @@ func (k *Consumer) tryQueue() error {
 	if k.Browse {
 		return k.openBrowser()
 	}
-	return k.consume(c.ctx, k.Selector)
+	return k.consume(nil, k.Selector)
 }
 
 // prepareQueue creates no queue for a wildcard, and no ordinary queue for a consumer that needs a stream.
@@ -180,35 +179,36 @@ func (k *Consumer) prepareQueue() error {
 func (s Subscription) needsStream() bool { return s.Stream != nil && s.Stream.Required }
 
 func (k *Consumer) joinPrivate() error {
-	c, ctx := k.conn, k.conn.ctx
+	c := k.conn
+	var need *mq.Permission
 	switch k.Destination.Kind {
 	case Topic:
-		ctx = c.onTopic(api.OpRead, k.Destination.Name)
+		need = onTopic(api.OpRead, k.Destination.Name)
 	case TempTopic:
-		ctx = c.unchecked()
+		need = unchecked()
 	case Exchange:
-		ctx = c.readingExchange(k.Destination.route())
+		need = readingExchange(k.Destination.route())
 	}
 	arguments := subscriptionArguments()
 	k.Options.applyTo(arguments)
-	status, err := c.declare(ctx,
+	status, err := c.declare(need,
 		mq.QueueDefinition{Name: inVHost(""), Exclusive: true, AutoDelete: true, Arguments: arguments})
 	if err != nil {
 		return err
 	}
-	if err = k.attach(ctx, status.Queue); err != nil {
-		_ = c.deleteUnused(c.unchecked(), k.queue, "") // at the latest, it ends with the connection
+	if err = k.attach(need, status.Queue); err != nil {
+		_ = c.deleteUnused(unchecked(), k.queue, "") // at the latest, it ends with the connection
 	}
 	return err
 }
 
 // attach binds the queue of a subscription, and consumes from it.
-func (k *Consumer) attach(ctx context.Context, q mq.Queue) error {
+func (k *Consumer) attach(need *mq.Permission, q mq.Queue) error {
 	k.queue, k.idBase = q.Name.Name, hex.EncodeToString(q.ID[:])
-	if err := k.conn.bind(ctx, k.binding()); err != nil {
+	if err := k.conn.bind(need, k.binding()); err != nil {
 		return err
 	}
-	return k.consume(ctx, "")
+	return k.consume(need, "")
 }
 
 func (k *Consumer) binding() mq.Binding {
@@ -225,14 +225,14 @@ func (k *Consumer) binding() mq.Binding {
 	return b
 }
 
-func (k *Consumer) consume(ctx context.Context, filter string) (err error) {
+func (k *Consumer) consume(need *mq.Permission, filter string) (err error) {
 	c := k.conn
 	c.serial++
 	info := mq.ConsumerInfo{
 		Owner: c.owner, Tag: "jms-" + strconv.FormatUint(c.serial, 10), Priority: k.Priority, Sole: k.Exclusive,
 		Prefetch: max(k.Prefetch, 0), NoAck: k.AutoAck, Exclusive: k.Durable && !k.Shared, Selector: filter, Pull: k.Pull,
 	}
-	k.source, err = invoke(ctx, c, mq.OpConsume, mq.Consuming.Consume,
-		mq.Consume{Queue: inVHost(k.queue), ConsumerInfo: info, Receiver: receiver{k}, Stream: k.Stream})
+	k.source, err = invoke(c.ctx, c, mq.OpConsume, mq.Consuming.Consume,
+		mq.Consume{Queue: inVHost(k.queue), ConsumerInfo: info, Receiver: receiver{k}, Stream: k.Stream, Managed: need})
 	return err
 }

@@ -70,7 +70,7 @@ func (c *Conn) DeleteDestination(d Destination) error {
 		}
 	}
 	_, queue := d.route()
-	err := c.deleteUnused(c.ctx, queue, d.String())
+	err := c.deleteUnused(nil, queue, d.String())
 	if err == nil {
 		delete(c.temporaries, d)
 	}

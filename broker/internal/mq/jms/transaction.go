@@ -88,9 +88,9 @@ func (t *Tx) add(sent *Message, m *mq.Message) error {
 func (c *Conn) checkSend(to Destination, o QueueOptions) (err error) {
 	switch {
 	case to.Kind == Topic:
-		err = c.require(c.onTopic(api.OpWrite, to.Name))
+		err = c.require(onTopic(api.OpWrite, to.Name))
 	case to.Kind == Queue && !strings.HasPrefix(to.Name, "amq."):
-		err = c.require(c.onQueue(api.OpWrite, to.Name))
+		err = c.require(onQueue(api.OpWrite, to.Name))
 	}
 	if err != nil {
 		return err

@@ -122,7 +122,7 @@ func (u *union) match() error {
 func (c *Conn) candidates(pattern string) (mq.QueueNames, error) {
 	prefix := literalPrefix(pattern)
 	if parent := strings.TrimSuffix(prefix, "."); parent != "" && matchesPattern(pattern, parent) {
-		if err := c.require(c.onQueue(api.OpRead, parent)); err != nil {
+		if err := c.require(onQueue(api.OpRead, parent)); err != nil {
 			return mq.QueueNames{}, err
 		}
 	}

@@ -2,7 +2,6 @@ package mqadmin
 
 import (
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/account"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
@@ -41,11 +40,11 @@ func authorizeListUsers(g ops.Guard) error {
 
 // authorizeChangeUser checks now, and again when the metadata is known to be current.
 func authorizeChangeUser(g ops.Guard) error {
-	g.Arg.(*UserChange).ByTag = !g.MayOnCluster(api.OpAlter)
-	c, p := *g.Arg.(*UserChange), g.Permissions
-	check := func() error { return checkChangeUser(p, c) }
-	g.Context = mq.WithChecks(g.Context, mq.Checks{Lasting: check})
-	return check()
+	change := g.Arg.(*UserChange)
+	change.ByTag = !g.MayOnCluster(api.OpAlter)
+	c, p := *change, g.Permissions // copies, because the check outlives g
+	change.Recheck = func() error { return checkChangeUser(p, c) }
+	return change.Recheck()
 }
 
 // checkChangeUser knows that whoever sets a password can act as its user. So the caller must be able to give itself

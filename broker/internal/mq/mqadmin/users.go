@@ -66,6 +66,8 @@ type UserChange struct {
 	Edit     account.Edit
 	// ByTag says that only the tag administrator allows the change. The authorizer sets it.
 	ByTag bool
+	// Recheck, unless it is nil, repeats the authorisation once the metadata is current. The authorizer sets it.
+	Recheck func() error
 }
 
 // Password is a password as text, or else RabbitMQ's hash of it.
@@ -120,7 +122,7 @@ func (a Admin) ChangeUser(ctx context.Context, c UserChange) (created bool, _ er
 
 // MayImport refuses a caller who may neither alter the cluster nor has the administrator tag.
 func (a Admin) MayImport(ctx context.Context) error {
-	return a.Broker.MayAlterCluster(ops.AcceptTags(ctx))
+	return ops.MayAdminister(ctx, a.Broker)
 }
 
 // putVHost creates or replaces a virtual host. As in RabbitMQ, an administrator gets all permissions in a new one.

@@ -100,7 +100,7 @@ func (m *Module) CheckGrowth(ctx context.Context, t *metadata.Topic, automatic b
 	}
 	q, err := m.topology.QueueOfTopic(ctx, t.Name)
 	if err == nil {
-		q, err = m.topology.FindQueue(ctx, q.Name)
+		q, err = m.topology.FindQueue(ctx, mq.FindQueue{Name: q.Name})
 	}
 	if mq.RefusalOf(err) == mq.NotFound {
 		return nil

@@ -39,6 +39,9 @@ type consuming struct {
 func (c consuming) Consume(ctx context.Context, req mq.Consume) (mq.Consumer, error) {
 	if req.Stream != nil && req.Stream.Required {
 		q, err := c.directory.Queue(ctx, req.Queue)
+		if err == nil {
+			err = req.Checks.CheckSource(q.Source())
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -49,30 +52,45 @@ func (c consuming) Consume(ctx context.Context, req mq.Consume) (mq.Consumer, er
 		return c.streams.Consume(ctx, q, req)
 	}
 	consumer, err := c.queues.Consume(ctx, req)
-	if found, ok := errors.AsType[isStream](err); ok {
-		return c.streams.Consume(ctx, found.stream, req)
+	q, err := streamOf(err, req.Checks)
+	if q != nil {
+		return c.streams.Consume(ctx, q, req)
 	}
 	return consumer, err
 }
 
 func (c consuming) GetMessage(ctx context.Context, req mq.GetMessage) (mq.Got, error) {
 	got, err := c.queues.GetMessage(ctx, req)
-	return got, refuseStream(err, "basic.get")
+	return got, refuseStream(err, req.Checks, "basic.get")
 }
 
 func (c consuming) PurgeReady(ctx context.Context, req mq.PurgeReady) (int64, error) {
 	purged, err := c.queues.PurgeReady(ctx, req)
-	return purged, refuseStream(err, "queue.purge")
+	return purged, refuseStream(err, req.Checks, "queue.purge")
 }
 
 func (c consuming) BrowseQueue(ctx context.Context, req mq.Browse) (mq.Page, error) {
 	page, err := c.queues.BrowseQueue(ctx, req)
-	return page, refuseStream(err, "browsing")
+	return page, refuseStream(err, req.Checks, "browsing")
 }
 
-func refuseStream(err error, what string) error {
-	if found, ok := errors.AsType[isStream](err); ok {
-		return stream.Unsupported(found.stream, mq.NotImplemented, what)
+// streamOf returns the stream in an error of the dispatcher, if the caller may use it. It returns other errors as they
+// are.
+func streamOf(err error, checks mq.Checks) (*mq.Queue, error) {
+	found, ok := errors.AsType[isStream](err)
+	if !ok {
+		return nil, err
+	}
+	if err := checks.CheckSource(found.stream.Source()); err != nil {
+		return nil, err
+	}
+	return found.stream, nil
+}
+
+func refuseStream(err error, checks mq.Checks, what string) error {
+	q, err := streamOf(err, checks)
+	if q != nil {
+		return stream.Unsupported(q, mq.NotImplemented, what)
 	}
 	return err
 }

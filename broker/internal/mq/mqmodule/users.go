@@ -97,8 +97,8 @@ func (u users) ChangeUser(ctx context.Context, c mqadmin.UserChange) (created bo
 		}
 	}
 	err := u.host.Route.ChangeWith(ctx, func(s *metadata.State) (metadata.Command, error) {
-		if check := mq.ChecksOf(ctx).Lasting; check != nil {
-			if err := check(); err != nil {
+		if c.Recheck != nil {
+			if err := c.Recheck(); err != nil {
 				return nil, err
 			}
 		}

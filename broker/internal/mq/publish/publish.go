@@ -150,7 +150,7 @@ func (s *Service) publish(ctx context.Context, p mq.Publish, mayCross bool) (int
 	}
 	to, via, err := s.cfg.Directory.Trace(ctx, p.VHost, routed, false, r.first[:0])
 	if err == nil {
-		err = p.CheckRouted(to)
+		err = p.CheckRouted(to, via)
 	}
 	if err != nil {
 		return 0, err

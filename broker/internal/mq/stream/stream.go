@@ -83,7 +83,7 @@ func (s *Service) Close() {
 
 // Consume starts a consumer of a stream. It has its positions when Consume returns.
 func (s *Service) Consume(ctx context.Context, q *mq.Queue, req mq.Consume) (mq.Consumer, error) {
-	if err := check(ctx, q, req); err != nil {
+	if err := check(q, req); err != nil {
 		return nil, err
 	}
 	ctx, cancel := s.route.Deadline(ctx)
@@ -112,8 +112,8 @@ func (s *Service) Consume(ctx context.Context, q *mq.Queue, req mq.Consume) (mq.
 }
 
 // check refuses a consumer that expects an ordinary queue.
-func check(ctx context.Context, q *mq.Queue, req mq.Consume) error {
-	_, managed := mq.PermissionOf(ctx) // then the ACLs of another destination were checked
+func check(q *mq.Queue, req mq.Consume) error {
+	managed := req.Managed != nil // then the ACLs of another destination were checked
 	switch {
 	case req.NoAck && req.Stream != nil && req.Stream.NoPrefetch:
 		return Unsupported(q, mq.PreconditionFailed, "a consumer without a prefetch count")

@@ -22,7 +22,7 @@ func (t *Topology) DeclareExchange(ctx context.Context, req mq.DeclareExchange) 
 		}
 	}
 	return none, t.attempt(ctx, req.Name.VHost, func(ctx context.Context) error {
-		if err := t.checkForwarding(ctx, req.Name.VHost, req.Arguments["alternate-exchange"]); err != nil {
+		if err := t.checkForwarding(req.Checks, req.Name.VHost, req.Arguments["alternate-exchange"]); err != nil {
 			return err
 		}
 		switch x := get(t, t.exchanges, req.Name); {
@@ -68,7 +68,7 @@ func (t *Topology) AlterBinding(ctx context.Context, req mq.AlterBinding) (none 
 	}
 	e := registry.Entry{Key: bindingKey(req.Binding)}
 	if !req.ToExchange { // also after an error, with which the binding may exist
-		defer t.keepChecking(ctx, req.Owner, mq.Name{VHost: req.VHost, Name: req.Destination}, e.Key)
+		defer t.keepChecking(req.Checks, req.Owner, mq.Name{VHost: req.VHost, Name: req.Destination}, e.Key)
 	}
 	return none, t.attempt(ctx, req.VHost, func(ctx context.Context) (err error) {
 		e.ID, err = t.prepareBinding(ctx, req)
@@ -101,9 +101,9 @@ func (t *Topology) prepareBinding(ctx context.Context, req mq.AlterBinding) (non
 		if get(t, t.exchanges, destination) == nil {
 			return none, notFound("exchange", destination)
 		}
-		return none, t.checkForwarding(ctx, req.VHost, req.Destination)
+		return none, t.checkForwarding(req.Checks, req.VHost, req.Destination)
 	}
-	q, err := t.findFor(ctx, destination, req.Owner)
+	q, err := t.findFor(ctx, destination, req.Owner, req.Checks)
 	if err != nil {
 		return none, err
 	}
@@ -114,7 +114,7 @@ func (t *Topology) prepareBinding(ctx context.Context, req mq.AlterBinding) (non
 		err = t.askToRegister(ctx, q)
 	}
 	if q.Stream && !req.Delete {
-		err = t.prepareStream(ctx, q)
+		err = t.prepareStream(ctx, q, req.Managed != nil)
 	}
 	return q.ID, err
 }

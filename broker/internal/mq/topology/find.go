@@ -19,9 +19,6 @@ func (t *Topology) Queue(ctx context.Context, name mq.Name) (*mq.Queue, error) {
 	if err == nil && q.Queue == nil {
 		err = notFound("queue", name)
 	}
-	if err == nil {
-		err = mq.CheckSource(ctx, q.Source())
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -29,10 +26,10 @@ func (t *Topology) Queue(ctx context.Context, name mq.Name) (*mq.Queue, error) {
 }
 
 // FindQueue implements mq.Finder.
-func (t *Topology) FindQueue(ctx context.Context, name mq.Name) (*mq.Queue, error) {
-	q, err := t.lookup(ctx, name)
+func (t *Topology) FindQueue(ctx context.Context, req mq.FindQueue) (*mq.Queue, error) {
+	q, err := t.lookup(ctx, req.Name)
 	if err == nil && (q.Queue == nil || q.adopted) {
-		return nil, notFound("queue", name)
+		return nil, notFound("queue", req.Name)
 	}
 	return q.Queue, err
 }
@@ -142,7 +139,7 @@ func (t *Topology) lookup(ctx context.Context, name mq.Name) (queue, error) {
 }
 
 // findFor finds a queue that a connection may change, and verifies it.
-func (t *Topology) findFor(ctx context.Context, name mq.Name, asker mq.Owner) (queue, error) {
+func (t *Topology) findFor(ctx context.Context, name mq.Name, asker mq.Owner, checks mq.Checks) (queue, error) {
 	q, err := t.find(ctx, name)
 	if err == nil {
 		q, err = t.verify(ctx, q)
@@ -155,7 +152,7 @@ func (t *Topology) findFor(ctx context.Context, name mq.Name, asker mq.Owner) (q
 	case q.Exclusive && q.Owner != asker:
 		return q, locked(name)
 	}
-	return q, mq.CheckSource(ctx, q.Source())
+	return q, checks.CheckSource(q.Source())
 }
 
 func locked(name mq.Name) error {

@@ -21,19 +21,11 @@ import (
 // reviewPause is the shortest time between two reviews of all lasting checks.
 const reviewPause = 20 * time.Millisecond
 
-// checkTopics checks a message that has passed through mq.TopicExchange and other exchanges.
-func checkTopics(ctx context.Context) error {
-	if check := mq.ChecksOf(ctx).Topics; check != nil {
-		return check()
-	}
-	return nil
-}
-
 // checkForwarding checks a call that makes the broker pass messages on to an exchange, if exchange names one.
-func (t *Topology) checkForwarding(ctx context.Context, vhost string, exchange any) error {
+func (t *Topology) checkForwarding(checks mq.Checks, vhost string, exchange any) error {
 	name, named := exchange.(string)
-	if check := mq.ChecksOf(ctx).Topics; named && check != nil && t.leadsToTopics(vhost, name) {
-		return check()
+	if named && checks.Topics != nil && t.leadsToTopics(vhost, name) {
+		return checks.Topics()
 	}
 	return nil
 }
@@ -68,20 +60,20 @@ func (t *Topology) appendSuccessors(names []string, exchange mq.Name) []string {
 func (t *Topology) checked(
 	ctx context.Context, req mq.DeclareQueue, declare func(context.Context, mq.DeclareQueue) (mq.QueueStatus, error),
 ) (mq.QueueStatus, error) {
-	if err := t.checkForwarding(ctx, req.Name.VHost, req.Arguments["x-dead-letter-exchange"]); err != nil {
+	if err := t.checkForwarding(req.Checks, req.Name.VHost, req.Arguments["x-dead-letter-exchange"]); err != nil {
 		return mq.QueueStatus{}, err
 	}
 	status, err := declare(ctx, req)
 	if err == nil {
-		t.keepChecking(ctx, req.Owner, status.Name, keyOf(registry.Queue, status.Name))
+		t.keepChecking(req.Checks, req.Owner, status.Name, keyOf(registry.Queue, status.Name))
 	}
 	return status, err
 }
 
 // keepChecking keeps a call's lasting check as long as its connection and its object, which is a temporary queue or a
 // binding of one.
-func (t *Topology) keepChecking(ctx context.Context, owner mq.Owner, queue mq.Name, object registry.Key) {
-	check := mq.ChecksOf(ctx).Lasting
+func (t *Topology) keepChecking(checks mq.Checks, owner mq.Owner, queue mq.Name, object registry.Key) {
+	check := checks.Lasting
 	if check == nil {
 		return
 	}

@@ -31,7 +31,7 @@ func (t *Topology) DeclareQueue(ctx context.Context, req mq.DeclareQueue) (statu
 
 // inspect is a passive declaration.
 func (t *Topology) inspect(ctx context.Context, req mq.DeclareQueue) (mq.QueueStatus, error) {
-	q, err := t.findFor(ctx, req.Name, req.Owner)
+	q, err := t.findFor(ctx, req.Name, req.Owner, req.Checks)
 	if err != nil && (mq.RefusalOf(err) != mq.Locked || !isReplyTo(req.Name.Name)) {
 		return mq.QueueStatus{}, err
 	}
@@ -60,7 +60,7 @@ func (t *Topology) declare(ctx context.Context, req mq.DeclareQueue) (none mq.Qu
 		err = sameQueue(req.QueueDefinition, q.Queue, get(t, t.vhosts, req.Name.VHost))
 	}
 	if err == nil {
-		err = mq.CheckSource(ctx, q.Source())
+		err = req.Checks.CheckSource(q.Source())
 	}
 	if err != nil {
 		return none, err
@@ -124,7 +124,7 @@ func (t *Topology) create(ctx context.Context, req mq.DeclareQueue) (none mq.Que
 	if req.Durable {
 		return t.createDurable(ctx, req)
 	}
-	if err := mq.CheckSource(ctx, ""); err != nil {
+	if err := req.Checks.CheckSource(""); err != nil {
 		return none, err
 	}
 	q, err := t.createVolatile(ctx, req)
@@ -180,7 +180,7 @@ func (t *Topology) createDurable(ctx context.Context, req mq.DeclareQueue) (none
 	if _, subscribed := t.subscriptionOf(req.Name); subscribed || req.DeclaredSource() != "" {
 		return t.declareSubscription(ctx, req)
 	}
-	if err := mq.CheckSource(ctx, ""); err != nil {
+	if err := req.Checks.CheckSource(""); err != nil {
 		return none, err
 	}
 	err := t.cfg.Topics.StartTopic(ctx, t.newTopic(req.QueueDefinition))
@@ -192,11 +192,12 @@ func (t *Topology) createDurable(ctx context.Context, req mq.DeclareQueue) (none
 	if _, subscribed := t.subscriptionOf(req.Name); subscribed { // FindTopic has brought the metadata up to date
 		return none, errConflict
 	}
-	if err == nil && existed && (!t.isPlain(stored) || t.streamOrigin(stored) == mq.OriginCreated) {
-		err = mq.CheckStreamTakeover(ctx)
+	takesOver := err == nil && existed && (!t.isPlain(stored) || t.streamOrigin(stored) == mq.OriginCreated)
+	if takesOver && req.Checks.StreamTakeover != nil {
+		err = req.Checks.StreamTakeover()
 	}
 	if err == nil && existed {
-		err = mq.CheckSource(ctx, "") // the topic may be newer than the first check
+		err = req.Checks.CheckSource("") // the topic may be newer than the first check
 	}
 	if err == nil {
 		err = t.checkTopic(req.QueueDefinition, stored)
@@ -279,7 +280,7 @@ const deadLetterWait = 15 * time.Second
 func (t *Topology) DeleteQueue(ctx context.Context, req mq.DeleteQueue) (ready int64, err error) {
 	began := time.Now()
 	err = t.attempt(ctx, req.Name.VHost, func(ctx context.Context) error {
-		q, err := t.findFor(ctx, req.Name, req.Owner)
+		q, err := t.findFor(ctx, req.Name, req.Owner, req.Checks)
 		if mq.RefusalOf(err) == mq.NotFound || q.implicit {
 			return t.registry.Barrier(ctx)
 		} else if err != nil {

@@ -121,9 +121,6 @@ func (t *Topology) routeByCopy(
 		err = w.search(mq.Name{VHost: vhost, Name: m.Exchange}, internal)
 	}
 	viaTopics := len(w.hops) > 1 && slices.ContainsFunc(w.hops, isTopicExchange)
-	if err == nil && viaTopics {
-		err = checkTopics(ctx)
-	}
 	if err == nil && w.byName {
 		err = w.findByName(ctx, vhost, internal)
 	}
@@ -134,7 +131,7 @@ func (t *Topology) routeByCopy(
 		w.out[i].ViaTopics = true
 	}
 	passage := w.passage()
-	passage.Meter = w.meter(vhost)
+	passage.Meter, passage.ViaTopics = w.meter(vhost), viaTopics
 	return w.out, passage, nil
 }
 

@@ -14,7 +14,7 @@ import (
 // feature.JMSScheduler, so ordinary users may have written messages in the names of others to it.
 func (t *Topology) Scheduler(ctx context.Context, vhost string) (*mq.Queue, error) {
 	definition := mq.Scheduler(vhost)
-	q, err := t.FindQueue(ctx, definition.Name)
+	q, err := t.FindQueue(ctx, mq.FindQueue{Name: definition.Name})
 	if mq.RefusalOf(err) == mq.NotFound {
 		if stored := t.topicOf(definition.Name.Topic()); stored != nil && stored.Incarnation == 0 {
 			return nil, schedulerNameTaken(definition.Name)

@@ -164,8 +164,8 @@ func (t *Topology) implicitStreams(scope mq.Scope) []*mq.Queue {
 var implicitArguments = mq.Table{"x-queue-type": mq.StreamType}
 
 // prepareStream checks that a stream can be bound, and registers an implicit one.
-func (t *Topology) prepareStream(ctx context.Context, q queue) error {
-	if _, managed := mq.PermissionOf(ctx); managed { // the caller's right to write to the topic is unchecked
+func (t *Topology) prepareStream(ctx context.Context, q queue, managed bool) error {
+	if managed { // the caller's right to write to the topic is unchecked
 		return mq.Refuse(mq.PreconditionFailed, "%s is a stream: %s", subject{"queue", q.Name}, mq.AsQueueHint(q.Topic))
 	}
 	if err := t.checkPlacement(q.Queue); err != nil || !q.implicit {

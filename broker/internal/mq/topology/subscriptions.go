@@ -97,7 +97,7 @@ func (t *Topology) declareSubscription(ctx context.Context, req mq.DeclareQueue)
 	sub, existed := t.subscriptionOf(req.Name)
 	origin := mq.OriginAdopted
 	if !existed {
-		if err := t.subscribe(ctx, req.QueueDefinition); err != nil {
+		if err := t.subscribe(ctx, req.QueueDefinition, req.Checks); err != nil {
 			return none, err
 		}
 		var ok bool
@@ -109,7 +109,7 @@ func (t *Topology) declareSubscription(ctx context.Context, req mq.DeclareQueue)
 	if err := sameSource(req.QueueDefinition, sub.Topic.Name); err != nil {
 		return none, err
 	}
-	if err := mq.CheckSource(ctx, sub.Topic.Name); err != nil {
+	if err := req.Checks.CheckSource(sub.Topic.Name); err != nil {
 		return none, err
 	}
 	q, err := t.store(ctx, subscriptionEntry(req.QueueDefinition, sub, declared, origin))
@@ -123,7 +123,7 @@ func (t *Topology) declareSubscription(ctx context.Context, req mq.DeclareQueue)
 }
 
 // subscribe creates the subscription that a declaration asks for.
-func (t *Topology) subscribe(ctx context.Context, d mq.QueueDefinition) error {
+func (t *Topology) subscribe(ctx context.Context, d mq.QueueDefinition, checks mq.Checks) error {
 	source := d.DeclaredSource()
 	if source == "" { // the subscription was deleted meanwhile
 		return errConflict
@@ -131,7 +131,7 @@ func (t *Topology) subscribe(ctx context.Context, d mq.QueueDefinition) error {
 	if err := t.requireTopicQueues(mq.SourceArgument); err != nil {
 		return err
 	}
-	if err := mq.CheckSource(ctx, source); err != nil {
+	if err := checks.CheckSource(source); err != nil {
 		return err
 	}
 	if stored := t.topicOf(source); isDemoted(stored) {

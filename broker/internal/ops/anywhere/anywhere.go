@@ -1,7 +1,7 @@
 // Package anywhere appends, reads and commits through any broker, for protocols whose clients do not look for leaders.
 //
-// Its functions mark the context and call the ordinary operations. So ACLs, quotas and tenants apply once, at the
-// broker that the client is connected to, however often that broker retries.
+// Its functions set Forward in the request and call the ordinary operations. So ACLs, quotas and tenants apply once, at
+// the broker that the client is connected to, however often that broker retries.
 package anywhere
 
 import (
@@ -11,13 +11,6 @@ import (
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-type markKey struct{}
-
-func mark(ctx context.Context) context.Context { return context.WithValue(ctx, markKey{}, true) }
-
-// Requested reports whether a call comes from this package, and is to be forwarded.
-func Requested(ctx context.Context) bool { return ctx.Value(markKey{}) != nil }
-
 // Append stores a batch as a whole and at most once, also across leader changes. Batches for one partition are stored
 // in call order, and small ones are merged. The batch must have no producer ID.
 //
@@ -25,7 +18,8 @@ func Requested(ctx context.Context) bool { return ctx.Value(markKey{}) != nil }
 // not block. A batch is dropped if ctx ends before it is sent. A caller that cancels ctx in done, after an error,
 // thereby stores nothing behind a rejected batch.
 func Append(ctx context.Context, b api.Log, req api.AppendRequest, done func(api.AppendResult, error)) {
-	b.AppendAsync(mark(ctx), req, done)
+	req.Forward = true
+	b.AppendAsync(ctx, req, done)
 }
 
 // OutcomeUnknown reports whether a batch may be stored in spite of Append's error.
@@ -34,7 +28,8 @@ func OutcomeUnknown(err error) bool { return api.CodeOf(err) == api.CodeRequestT
 // Fetch reads partitions from their leaders. It waits up to MaxWait for a record or an error that is not Transient.
 // Each leader returns its first batch even beyond MaxBytes. MinBytes, Local and Rack are ignored.
 func Fetch(ctx context.Context, b api.Log, req api.FetchRequest) ([]api.FetchResult, error) {
-	return b.Fetch(mark(ctx), req)
+	req.Forward = true
+	return b.Fetch(ctx, req)
 }
 
 // Transient reports whether a leader change can cause and end an error.
@@ -67,5 +62,5 @@ func Records(read *api.FetchResult, from record.Offset, visit func(*record.Recor
 
 // Commit commits offsets of a group that has no members.
 func Commit(ctx context.Context, b api.Groups, group string, offsets []api.OffsetCommit) error {
-	return b.CommitOffsets(mark(ctx), api.MemberRef{Group: group, Generation: -1}, offsets)
+	return b.CommitOffsets(ctx, api.MemberRef{Group: group, Generation: -1, Forward: true}, offsets)
 }

@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/base/txnid"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/idempotent"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/service"
@@ -89,7 +88,7 @@ func (l *leader) appendInTurn(
 	if !s.known {
 		s.next = l.nextSequence(ref.Producer)
 	}
-	records, err := write(txnid.With(l.term.Context(), ref.TransactionalID), ref.Producer, s.next)
+	records, err := write(l.term.Context(), ref, s.next)
 	s.next, s.known = record.AddSequence(s.next, int32(records)), err == nil
 	if err != nil && records > 0 && idempotent.MayBeStored(err) {
 		l.doubts.add(ref.Producer, t)

@@ -42,7 +42,7 @@ func (t *topic) awaitGauges(s *dispatch.Service, want string) {
 // The lost batch has never reached the partition, so no marker tells the leader of the transaction's end.
 func doubtLastsUntilTheEnd(t *topic) {
 	id, b, l := t.begin(), t.leader(), t.term()
-	lose := func(context.Context, api.ProducerID, int32) (int, error) {
+	lose := func(context.Context, api.TransactionRef, int32) (int, error) {
 		return 1, api.Errorf(api.CodeRequestTimedOut, "the outcome is unknown")
 	}
 	t.fails(pulsar.AppendIn(t.ctx, b, l, id, lose), api.CodeRequestTimedOut)

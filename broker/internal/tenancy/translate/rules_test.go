@@ -78,6 +78,7 @@ var untouched = strings.Fields(`
 	AppendRequest.ID AppendRequest.User hotspots.Partition TopicMetadata.KeyPartitioner Publish.Holder
 	Publish.writer Publish.Producer Publish.Queue mq.StreamOptions
 	List.Namespace Table.Namespace Table.Name Table.Mode Table.Location Table.LastError tables.Loaded
+	mq.Checks mq.Permission Publish.deniedViaTopics UserChange.Recheck AppendRequest.DerivedTransactionalID
 	account.Account account.Edit mqadmin.Password`)
 
 type peer struct {
