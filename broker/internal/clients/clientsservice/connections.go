@@ -10,6 +10,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/clients"
+	"github.com/flotilla-log/flotilla/broker/internal/peers"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -70,7 +71,8 @@ func (s *Service) ListClientConnections(ctx context.Context, req clients.ListReq
 		otherID := req.ID != "" && (!validID || id != owner)
 		return otherID || len(req.Brokers) > 0 && !slices.Contains(req.Brokers, id)
 	})
-	answers, missing := askAll(ctx, s, brokers, methodList, listCall{clients.ScopeOf(ctx), req})
+	call := listCall{clients.ScopeOf(ctx), req}
+	answers, missing := peers.Split(peers.AskAll(ctx, s.Route.Peers, methodList, brokers, listTimeout, call))
 	list, counts := clients.List{Missing: missing}, map[string]int{}
 	for _, answer := range answers {
 		list.Connections = firstOf(append(list.Connections, answer.Connections...), req.Limit, orders[req.Order])

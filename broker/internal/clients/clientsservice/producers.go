@@ -7,6 +7,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/clients"
+	"github.com/flotilla-log/flotilla/broker/internal/peers"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/rate"
@@ -18,7 +19,7 @@ func (s *Service) ListProducers(ctx context.Context, req clients.ProducersReques
 	if _, err := s.Route.FindTopic(ctx, req.Topic); err != nil {
 		return clients.Producers{}, err
 	}
-	answers, missing := askAll(ctx, s, s.Alive(), methodProducers, req.Topic)
+	answers, missing := peers.Split(peers.AskAll(ctx, s.Route.Peers, methodProducers, s.Alive(), listTimeout, req.Topic))
 	all := mergeProducers(answers)
 	first := firstOf(all, limitOf(req.Limit), busiestFirst)
 	return clients.Producers{Producers: first, Omitted: len(all) - len(first), Missing: missing}, nil

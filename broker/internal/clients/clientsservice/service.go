@@ -1,7 +1,7 @@
 // Package clientsservice implements the operations of package clients. A request asks each live broker, which filters,
 // sorts and limits its own clients, so that the size of an answer does not depend on the number of connections.
 //
-//	service.go      asking all brokers
+//	service.go      the service, and the limits of lists
 //	calls.go        the messages between brokers
 //	connections.go  listing and closing connections
 //	producers.go    the producers of a topic
@@ -9,26 +9,18 @@ package clientsservice
 
 import (
 	"cmp"
-	"context"
 	"slices"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/calls"
-	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/clients"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
-	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
 	"github.com/flotilla-log/flotilla/broker/route"
 )
 
-const (
-	// listTimeout is how long a list waits for the brokers.
-	listTimeout = 2 * time.Second
-	// askedAtOnce is how many brokers one list asks at a time.
-	askedAtOnce = 32
-)
+// listTimeout is how long a list waits for the brokers.
+const listTimeout = 2 * time.Second
 
 // Service implements clients.Operations. It has no state and no goroutines.
 type Service struct {
@@ -51,34 +43,6 @@ func (s *Service) Start() {
 	methodList.Handle(s.Route.Peers, route.Coded(s.Route, s.onList))
 	methodClose.Handle(s.Route.Peers, route.Coded(s.Route, s.onClose))
 	methodProducers.Handle(s.Route.Peers, route.Coded(s.Route, s.onProducers))
-}
-
-// askAll returns the answers of some brokers, and the brokers that gave none.
-func askAll[Req, Resp any](
-	ctx context.Context, s *Service, brokers []api.BrokerID, method calls.Method[Req, Resp], req Req,
-) (answers []Resp, missing []api.BrokerID) {
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
-	defer cancel()
-	results := make([]*Resp, len(brokers))
-	var g panics.Group
-	g.SetLimit(askedAtOnce)
-	for i, id := range brokers {
-		g.Go(func() error {
-			if resp, err := method.Call(ctx, s.Route.Peers, metadata.ServerAddress(id), req); err == nil {
-				results[i] = &resp
-			}
-			return nil
-		})
-	}
-	_ = g.Wait() // a failure leaves its result empty
-	for i, resp := range results {
-		if resp == nil {
-			missing = append(missing, brokers[i])
-		} else {
-			answers = append(answers, *resp)
-		}
-	}
-	return answers, missing
 }
 
 // limitOf returns the number of items for a request's limit.

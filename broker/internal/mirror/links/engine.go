@@ -65,8 +65,8 @@ type Engine struct {
 func New(r *route.Router, cfg Config) *Engine {
 	e := &Engine{route: r, cfg: cfg, followers: map[string]*follower{},
 		fetchers: fetcher.New(fetcher.Config{Dial: cfg.Dial, Logger: r.Logger.Named("mirror"), Contain: r.Contain})}
-	methodSurvey.Handle(r.Peers, route.Coded(r, serveJSON(e.onSurvey)))
-	methodSync.Handle(r.Peers, route.Coded(r, serveJSON(e.onSync)))
+	methodSurvey.Handle(r.Peers, route.Coded(r, e.onSurvey))
+	methodSync.Handle(r.Peers, route.Coded(r, e.onSync))
 	return e
 }
 

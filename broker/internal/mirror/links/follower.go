@@ -214,7 +214,7 @@ func (e *Engine) askController(ctx context.Context, m *metadata.Mirror, mode syn
 	if to == api.NoBroker {
 		return outcome{}, errNoFollower
 	}
-	return callJSON[outcome](ctx, e, methodSync, to, syncRequest{m.Name, m.Revision, mode})
+	return methodSync.Call(ctx, e.route.Peers, metadata.ServerAddress(to), syncRequest{m.Name, m.Revision, mode})
 }
 
 // sync has the controller run a round that begins after this call.

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror"
+	"github.com/flotilla-log/flotilla/broker/internal/peers"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -78,23 +78,17 @@ func (e *Engine) onSurvey(_ context.Context, topics []string) (out []leaderView,
 }
 
 func (e *Engine) survey(ctx context.Context, topics []*metadata.Topic) survey {
-	ctx, cancel := context.WithTimeout(ctx, e.route.CallTimeout)
-	defer cancel()
 	led := map[api.BrokerID][]string{}
 	for _, t := range topics {
 		for _, id := range e.route.LeadersOf(t.Name) {
 			led[id] = append(led[id], t.Name)
 		}
 	}
-	replies := make([][]leaderView, len(led))
-	var wg panics.WaitGroup
-	for i, id := range slices.Sorted(maps.Keys(led)) {
-		// The partitions of a broker that fails are missing from the result.
-		wg.Go(func() { replies[i], _ = callJSON[[]leaderView](ctx, e, methodSurvey, id, led[id]) })
-	}
-	wg.Wait()
+	leaders, request := slices.Sorted(maps.Keys(led)), func(id api.BrokerID) []string { return led[id] }
+	// The partitions of a broker that fails are missing from the result.
+	views, _ := peers.Join(peers.AskEach(ctx, e.route.Peers, methodSurvey, leaders, e.route.CallTimeout, request))
 	out := survey{}
-	for _, v := range slices.Concat(replies...) {
+	for _, v := range views {
 		tp := at(v.Status.Topic, v.Status.Partition)
 		if id, _ := e.route.Identify(tp); id == v.ID && v.Status.End >= out[tp].Status.End {
 			out[tp] = v

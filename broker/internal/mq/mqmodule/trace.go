@@ -4,19 +4,17 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
-	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/publish"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/stream"
+	"github.com/flotilla-log/flotilla/broker/internal/peers"
 	"github.com/flotilla-log/flotilla/broker/internal/readers"
-	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -67,24 +65,9 @@ func (m *Module) serveTraces() {
 	})
 }
 
-// askBrokers joins the lists of all reachable brokers, and also returns the first error. Each call gets its own
-// request, because encoding a request also writes to it.
-func askBrokers[Req, T any](
-	ctx context.Context, h *module.Host, method calls.Method[Req, []T], request func() Req,
-) ([]T, error) {
-	brokers := slices.Sorted(maps.Keys(h.Route.Metadata.Latest().Brokers))
-	lists := make([][]T, len(brokers))
-	var g panics.Group
-	for i, id := range brokers {
-		if id == h.Route.ID || h.Reachable(id) {
-			g.Go(func() (err error) {
-				lists[i], err = method.Call(ctx, h.Route.Peers, metadata.ServerAddress(id), request())
-				return err
-			})
-		}
-	}
-	err := g.Wait()
-	return slices.Concat(lists...), err
+func (m *Module) reachableBrokers() []api.BrokerID {
+	r := m.host.Route
+	return peers.Select(r.Metadata.Latest(), func(id api.BrokerID) bool { return id == r.ID || m.host.Reachable(id) })
 }
 
 func (m *Module) onHolders(_ context.Context, list []delivery) (found []held, _ error) {
@@ -108,7 +91,9 @@ func (m *Module) findHolders(ctx context.Context, list []delivery) ([]readers.Ho
 	if len(list) == 0 {
 		return out, nil
 	}
-	found, err := askBrokers(ctx, m.host, methodHolders, func() []delivery { return slices.Clone(list) })
+	r := m.host.Route
+	request := func(api.BrokerID) []delivery { return slices.Clone(list) } // encoding a delivery also writes to it
+	found, err := peers.Join(peers.AskEach(ctx, r.Peers, methodHolders, m.reachableBrokers(), r.CallTimeout, request))
 	for _, h := range found {
 		if h.index >= 0 && h.index < len(out) {
 			out[h.index] = h.holder
@@ -228,7 +213,8 @@ func (m *Module) TraceMessage(ctx context.Context, query module.MessageQuery) er
 	if len(byTag) == 0 {
 		return nil
 	}
-	all, err := askBrokers(ctx, m.host, methodSent, query.TopicPartition)
+	router, tp := m.host.Route, query.TopicPartition()
+	all, err := peers.Join(peers.AskAll(ctx, router.Peers, methodSent, m.reachableBrokers(), router.CallTimeout, tp))
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/peers"
 	"github.com/flotilla-log/flotilla/broker/rate"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
@@ -83,7 +84,8 @@ func (s *Service) statistics(ctx context.Context, topics []string) map[string]mq
 	if s.route.Metadata.Level() < feature.MessageRates {
 		return nil
 	}
-	shares, err := askBrokers(ctx, s, methodRates, slices.Compact(slices.Sorted(slices.Values(topics))))
+	topics = slices.Compact(slices.Sorted(slices.Values(topics)))
+	shares, err := peers.Join(peers.AskAll(ctx, s.route.Peers, methodRates, s.reachableBrokers(), listTimeout, topics))
 	if err != nil {
 		s.route.Logger.Debug("a broker is missing from the rates of streams", "error", err)
 	}

@@ -2,7 +2,6 @@ package stream
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -12,7 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/dispatch"
-	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/internal/peers"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -67,7 +66,7 @@ func (s *Service) Consumers(ctx context.Context, topics ...string) map[string][]
 
 // ListConsumers is Consumers, and also returns the error of a reachable broker that has not answered.
 func (s *Service) ListConsumers(ctx context.Context, topics ...string) (map[string][]mq.ConsumerInfo, error) {
-	all, err := askBrokers(ctx, s, methodConsumers, topics)
+	all, err := peers.Join(peers.AskAll(ctx, s.route.Peers, methodConsumers, s.reachableBrokers(), listTimeout, topics))
 	byTopic := map[string][]mq.ConsumerInfo{}
 	for _, l := range all {
 		byTopic[l.topic] = append(byTopic[l.topic], l.info)
@@ -75,23 +74,9 @@ func (s *Service) ListConsumers(ctx context.Context, topics ...string) (map[stri
 	return byTopic, err
 }
 
-// askBrokers joins the lists of all reachable brokers about some topics. It also returns the first error.
-func askBrokers[T any](ctx context.Context, s *Service, m calls.Method[[]string, []T], topics []string) ([]T, error) {
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
-	defer cancel()
-	brokers := slices.Sorted(maps.Keys(s.route.Metadata.Latest().Brokers))
-	lists := make([][]T, len(brokers))
-	var g panics.Group
-	for i, id := range brokers {
-		if id == s.route.ID || s.cfg.Reachable(id) {
-			g.Go(func() (err error) {
-				lists[i], err = m.Call(ctx, s.route.Peers, metadata.ServerAddress(id), slices.Clone(topics))
-				return err
-			})
-		}
-	}
-	err := g.Wait()
-	return slices.Concat(lists...), err
+func (s *Service) reachableBrokers() []api.BrokerID {
+	reachable := func(id api.BrokerID) bool { return id == s.route.ID || s.cfg.Reachable(id) }
+	return peers.Select(s.route.Metadata.Latest(), reachable)
 }
 
 // Statuses describes streams. Like RabbitMQ, it reports their retained messages as ready.

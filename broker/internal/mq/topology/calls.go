@@ -2,16 +2,14 @@ package topology
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
-	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
+	"github.com/flotilla-log/flotilla/broker/internal/peers"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/wire"
@@ -117,21 +115,17 @@ func ask[Req, Resp any](
 
 // askOthers joins the lists of the other brokers that have a lease and answer.
 func askOthers[Req, T any](ctx context.Context, t *Topology, m calls.Method[Req, []T], req Req) []T {
-	brokers := slices.Sorted(maps.Keys(t.route.Metadata.Latest().Brokers))
-	lists := make([][]T, len(brokers))
-	var g panics.Group
-	for i, id := range brokers {
-		if id != t.route.ID && t.registry.Exists() && t.Leased(id) {
-			g.Go(func() (err error) {
-				lists[i], err = ask(ctx, t, m, id, req)
-				return err
-			})
-		}
-	}
-	if err := g.Wait(); err != nil {
+	all, err := peers.Join(peers.AskAll(ctx, t.route.Peers, m, t.leasedOthers(), callTimeout, req))
+	if err != nil {
 		t.route.Logger.Debug("a broker is missing from a list of queues or connections", "error", err)
 	}
-	return slices.Concat(lists...)
+	return all
+}
+
+func (t *Topology) leasedOthers() []api.BrokerID {
+	return peers.Select(t.route.Metadata.Latest(), func(id api.BrokerID) bool {
+		return id != t.route.ID && t.registry.Exists() && t.Leased(id)
+	})
 }
 
 func nameFields(f *calls.Fields, n *mq.Name) {

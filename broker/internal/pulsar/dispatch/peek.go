@@ -14,7 +14,7 @@ const peekAction pulsar.Action = "peek"
 // PeekPulsar implements pulsar.Operations.
 func (s *Service) PeekPulsar(ctx context.Context, req pulsar.PeekRequest) (pulsar.Found, error) {
 	req.Subscription = localName(req.Ref)
-	return ask[pulsar.Found](ctx, s, methodSkipTo, req.TopicPartition,
+	return ask(ctx, s, methodSkipTo, req.TopicPartition,
 		pulsar.AlterRequest{Ref: req.Ref, User: req.User, Action: peekAction, Count: req.Preceding})
 }
 

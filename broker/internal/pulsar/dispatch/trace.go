@@ -5,15 +5,15 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
+	"github.com/flotilla-log/flotilla/broker/internal/peers"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/cursor"
 	"github.com/flotilla-log/flotilla/broker/internal/readers"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // methodTrace needs feature.MessageTraces.
-var methodTrace = calls.Method[call, []byte]{Number: peercall.TracePulsar, Request: callFields, Response: calls.Bytes}
+const methodTrace peers.JSON[call[TraceRequest], []readers.Progress] = peercall.TracePulsar
 
 // TraceRequest asks how far some subscriptions are with one message.
 type TraceRequest struct {
@@ -32,7 +32,7 @@ type TracedSubscription struct {
 // Trace returns one element for each subscription, without its kind and name. The element is zero if the partition
 // does not have the subscription.
 func (s *Service) Trace(ctx context.Context, tp api.TopicPartition, req TraceRequest) ([]readers.Progress, error) {
-	return ask[[]readers.Progress](ctx, s, methodTrace, tp, req)
+	return ask(ctx, s, methodTrace, tp, req)
 }
 
 func (l *leader) trace(_ context.Context, req TraceRequest) ([]readers.Progress, error) {

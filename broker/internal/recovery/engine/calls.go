@@ -2,14 +2,12 @@ package engine
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
+	"github.com/flotilla-log/flotilla/broker/internal/peers"
 	"github.com/flotilla-log/flotilla/broker/internal/recovery"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/replicas"
@@ -23,75 +21,18 @@ const (
 	prepareTimeout = 3 * time.Minute
 )
 
-// method is a call between brokers whose messages are JSON. These calls are rare, and carry nested types.
-type method[Req, Resp any] transport.Method
-
 const (
-	methodProbe   method[[]api.BrokerID, probe]           = peercall.RecoveryProbe
-	methodSurvey  method[surveyRequest, survey]           = peercall.RecoverySurvey
-	methodBan     method[banRequest, struct{}]            = peercall.RecoveryBan
-	methodPrepare method[prepareRequest, recovery.Report] = peercall.RecoveryPrepare
+	methodProbe   peers.JSON[[]api.BrokerID, probe]           = peercall.RecoveryProbe
+	methodSurvey  peers.JSON[surveyRequest, survey]           = peercall.RecoverySurvey
+	methodBan     peers.JSON[banRequest, struct{}]            = peercall.RecoveryBan
+	methodPrepare peers.JSON[prepareRequest, recovery.Report] = peercall.RecoveryPrepare
 )
 
-func (m method[Req, Resp]) raw() calls.Method[[]byte, []byte] {
-	return calls.Method[[]byte, []byte]{Number: transport.Method(m), Request: calls.Bytes, Response: calls.Bytes}
-}
-
-func (m method[Req, Resp]) handle(e *Engine, serve func(context.Context, Req) (Resp, error)) {
-	m.raw().Handle(e.route.Peers, func(ctx context.Context, data []byte) ([]byte, error) {
-		var req Req
-		if err := json.Unmarshal(data, &req); err != nil {
-			return nil, err
-		}
-		resp, err := serve(ctx, req)
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(resp)
-	})
-}
-
-func (m method[Req, Resp]) call(ctx context.Context, e *Engine, to api.BrokerID, req Req) (resp Resp, err error) {
-	data, err := json.Marshal(req)
-	if err == nil {
-		data, err = m.raw().Call(ctx, e.route.Peers, metadata.ServerAddress(to), data)
-	}
-	if err == nil {
-		err = json.Unmarshal(data, &resp)
-	}
-	return resp, err
-}
-
-// answer is one broker's response, or why there is none.
-type answer[Resp any] struct {
-	broker api.BrokerID
-	resp   Resp
-	err    error
-}
-
-// callAll asks brokers at the same time, and returns the answers in their order.
-func (m method[Req, Resp]) callAll(
-	ctx context.Context, e *Engine, timeout time.Duration, brokers []api.BrokerID, req func(api.BrokerID) Req,
-) []answer[Resp] {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	answers := make([]answer[Resp], len(brokers))
-	var wg sync.WaitGroup
-	for i, id := range brokers {
-		wg.Go(func() {
-			resp, err := m.call(ctx, e, id, req(id))
-			answers[i] = answer[Resp]{id, resp, err}
-		})
-	}
-	wg.Wait()
-	return answers
-}
-
 func (e *Engine) handleCalls() {
-	methodProbe.handle(e, e.onProbe)
-	methodSurvey.handle(e, e.onSurvey)
-	methodBan.handle(e, e.onBan)
-	methodPrepare.handle(e, e.prepare)
+	methodProbe.Handle(e.route.Peers, e.onProbe)
+	methodSurvey.Handle(e.route.Peers, e.onSurvey)
+	methodBan.Handle(e.route.Peers, e.onBan)
+	methodPrepare.Handle(e.route.Peers, e.prepare)
 }
 
 // probe is a broker's description of itself and of its copy of the metadata.
@@ -108,13 +49,12 @@ func (e *Engine) onProbe(ctx context.Context, lost []api.BrokerID) (probe, error
 	self := e.self()
 	p := probe{Member: self, Levels: e.cfg.Levels, Log: logCopy{Member: self,
 		ServerID: string(metadata.MemberID(self.Broker, self.Incarnation))}}
-	none := func(api.BrokerID) []api.BrokerID { return nil }
-	for _, a := range methodProbe.callAll(ctx, e, e.route.CallTimeout, lost, none) {
-		if errors.Is(a.err, transport.ErrNoHandler) {
-			return p, errOldRelease(a.broker)
+	for _, a := range peers.AskAll(ctx, e.route.Peers, methodProbe, lost, e.route.CallTimeout, nil) {
+		if errors.Is(a.Err, transport.ErrNoHandler) {
+			return p, errOldRelease(a.Broker)
 		}
-		if a.err == nil {
-			p.Reaches = append(p.Reaches, a.resp.Member)
+		if a.Err == nil {
+			p.Reaches = append(p.Reaches, a.Response.Member)
 		}
 	}
 	p.Promise = e.cfg.Identity.Promise()

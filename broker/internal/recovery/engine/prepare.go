@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/peers"
 	"github.com/flotilla-log/flotilla/broker/internal/recovery"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/partition/transport"
@@ -63,7 +64,7 @@ func (e *Engine) prepare(ctx context.Context, req prepareRequest) (recovery.Repo
 		return report, retriable("the survivors do not agree yet on the best copy of the metadata")
 	}
 	req.Forwards++
-	report, err = methodPrepare.call(ctx, e, forwardTo, req)
+	report, err = methodPrepare.Call(ctx, e.route.Peers, metadata.ServerAddress(forwardTo), req)
 	if _, answered := errors.AsType[*api.Error](err); err != nil && !answered {
 		err = retriable("broker %d, which has the best copy of the metadata: %v", forwardTo, err)
 	}
@@ -113,18 +114,17 @@ func (e *Engine) look(ctx context.Context, named []api.BrokerID) (s situation, e
 func (e *Engine) probeAll(ctx context.Context, s situation, named []api.BrokerID) (probes []probe, _ error) {
 	ids := slices.Concat(brokersOf(s.members), slices.Collect(maps.Keys(s.state.Brokers)), e.cfg.Gossiping(), named)
 	slices.Sort(ids)
-	request := func(api.BrokerID) []api.BrokerID { return named }
-	for _, a := range methodProbe.callAll(ctx, e, 2*e.route.CallTimeout, slices.Compact(ids), request) {
+	for _, a := range peers.AskAll(ctx, e.route.Peers, methodProbe, slices.Compact(ids), 2*e.route.CallTimeout, named) {
 		switch {
-		case errors.Is(a.err, transport.ErrNoHandler):
-			return nil, errOldRelease(a.broker)
-		case api.CodeOf(a.err) == api.CodePolicyViolation:
-			return nil, a.err
-		case a.err != nil || s.state.IsLost(a.resp.Member):
-		case a.resp.Levels.Check(max(s.state.Level, feature.Recovery)) != nil:
-			return nil, errOldRelease(a.broker)
+		case errors.Is(a.Err, transport.ErrNoHandler):
+			return nil, errOldRelease(a.Broker)
+		case api.CodeOf(a.Err) == api.CodePolicyViolation:
+			return nil, a.Err
+		case a.Err != nil || s.state.IsLost(a.Response.Member):
+		case a.Response.Levels.Check(max(s.state.Level, feature.Recovery)) != nil:
+			return nil, errOldRelease(a.Broker)
 		default:
-			probes = append(probes, a.resp)
+			probes = append(probes, a.Response)
 		}
 	}
 	return probes, nil
@@ -164,12 +164,11 @@ func (e *Engine) planAndBegin(ctx context.Context, s situation, req recovery.Req
 
 func (e *Engine) surveyAll(ctx context.Context, brokers []api.BrokerID, req surveyRequest) (holdings, error) {
 	var surveys []survey
-	request := func(api.BrokerID) surveyRequest { return req }
-	for _, a := range methodSurvey.callAll(ctx, e, surveyTimeout, brokers, request) {
-		if a.err != nil {
-			return holdings{}, retriable("broker %d has not listed its replicas: %v", a.broker, a.err)
+	for _, a := range peers.AskAll(ctx, e.route.Peers, methodSurvey, brokers, surveyTimeout, req) {
+		if a.Err != nil {
+			return holdings{}, retriable("broker %d has not listed its replicas: %v", a.Broker, a.Err)
 		}
-		surveys = append(surveys, a.resp)
+		surveys = append(surveys, a.Response)
 	}
 	return holdingsOf(surveys), nil
 }
@@ -204,9 +203,9 @@ func (e *Engine) banAll(ctx context.Context, s situation, lost []metadata.Member
 	request := func(id api.BrokerID) banRequest {
 		return banRequest{Lost: lost, From: s.probes[slices.Index(survivors, id)].Promise, To: promise}
 	}
-	for _, a := range methodBan.callAll(ctx, e, 2*e.route.CallTimeout, survivors, request) {
-		if a.err != nil {
-			return retriable("broker %d has not stored the ban: %v", a.broker, a.err)
+	for _, a := range peers.AskEach(ctx, e.route.Peers, methodBan, survivors, 2*e.route.CallTimeout, request) {
+		if a.Err != nil {
+			return retriable("broker %d has not stored the ban: %v", a.Broker, a.Err)
 		}
 	}
 	return nil
@@ -217,15 +216,14 @@ func (e *Engine) forceMetadata(
 	ctx context.Context, before situation, promise metadata.Promise, cmd *metadata.BeginRecovery,
 ) error {
 	var now situation
-	none := func(api.BrokerID) []api.BrokerID { return nil }
-	for _, a := range methodProbe.callAll(ctx, e, e.route.CallTimeout, before.survivors(), none) {
-		if a.err != nil {
-			return a.err
+	for _, a := range peers.AskAll(ctx, e.route.Peers, methodProbe, before.survivors(), e.route.CallTimeout, nil) {
+		if a.Err != nil {
+			return a.Err
 		}
-		if a.resp.Promise != promise {
+		if a.Response.Promise != promise {
 			return metadata.ErrOtherRecovery
 		}
-		now.probes = append(now.probes, a.resp)
+		now.probes = append(now.probes, a.Response)
 	}
 	c, _ := now.bestLog()
 	if c.Member != e.self() || c.LastIndex != cmd.MetadataIndex || electable(now.logs()) {

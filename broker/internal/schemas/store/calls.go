@@ -12,6 +12,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
+	"github.com/flotilla-log/flotilla/broker/internal/peers"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/route"
@@ -51,55 +52,74 @@ var (
 		callShare, callClaim}
 )
 
-// message carries a request or a reply as JSON, so the names of their fields are part of the protocol.
-type message struct {
+// header precedes the JSON of a request or a reply.
+type header struct {
 	tenant tenancy.Key
 	nonce  string
 	code   schemas.Code // of a refusal, whose text is the body
-	body   []byte
 }
 
-func messageFields(f *calls.Fields, m *message) {
-	calls.String(f, &m.tenant)
-	calls.String(f, &m.nonce)
-	calls.Int(f, &m.code)
-	calls.Bytes(f, &m.body)
+func (h *header) Header(f *calls.Fields) {
+	calls.String(f, &h.tenant)
+	calls.String(f, &h.nonce)
+	calls.Int(f, &h.code)
+}
+
+// message is a request or a reply. It is a peers.Envelope.
+type message[T any] struct {
+	header
+	value T
+	// text takes the place of value in a refusal, and in a reply that the leader has encoded to check its size.
+	text peers.Verbatim
+}
+
+func (m *message[T]) Body() any {
+	if m.code != 0 || m.text != nil {
+		return &m.text
+	}
+	return &m.value
 }
 
 type call[Req, Resp any] struct {
-	method calls.Method[message, message]
+	method peers.JSON[message[Req], message[Resp]]
 	serve  func(*request, Req) (Resp, error)
 }
 
 func newCall[Req, Resp any](number transport.Method, serve func(*request, Req) (Resp, error)) call[Req, Resp] {
-	method := calls.Method[message, message]{Number: number, Request: messageFields, Response: messageFields}
-	return call[Req, Resp]{method, serve}
+	return call[Req, Resp]{peers.JSON[message[Req], message[Resp]](number), serve}
 }
 
 func (c call[Req, Resp]) handle(r *Registry) {
-	c.method.Handle(r.route.Peers, route.Coded(r.route, func(ctx context.Context, in message) (message, error) {
-		ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
-		defer cancel()
-		var req Req
-		l, err := r.confirmedLeader(ctx)
-		if err = cmp.Or(err, json.Unmarshal(in.body, &req)); err != nil {
-			return message{}, err
-		}
-		return encodeReply(c.serve(&request{l, ctx, in.tenant, in.nonce}, req))
-	}))
+	c.method.Handle(r.route.Peers, func(ctx context.Context, in message[Req]) (out message[Resp], err error) {
+		out.code, out.text, err = r.answer(ctx, in.header, func(q *request) (any, error) { return c.serve(q, in.value) })
+		return out, r.route.Error(err, nil)
+	})
 }
 
-func encodeReply(resp any, err error) (out message, _ error) {
-	if err == nil {
-		out.body, err = json.Marshal(resp)
+// answer serves a request at the leader, and returns the code and the text of the reply.
+func (r *Registry) answer(
+	ctx context.Context, h header, serve func(*request) (any, error),
+) (schemas.Code, []byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
+	l, err := r.confirmedLeader(ctx)
+	if err != nil {
+		return 0, nil, err
 	}
-	if len(out.body) > maxReplyBytes {
+	return encodeReply(serve(&request{l, ctx, h.tenant, h.nonce}))
+}
+
+func encodeReply(resp any, err error) (_ schemas.Code, text []byte, _ error) {
+	if err == nil {
+		text, err = json.Marshal(resp)
+	}
+	if len(text) > maxReplyBytes {
 		err = schemas.TooLarge.Errorf("the reply exceeds %d MiB: select fewer subjects", maxReplyBytes>>20)
 	}
 	if code := schemas.CodeOf(err); code != 0 {
-		return message{code: code, body: []byte(err.Error())}, nil
+		return code, []byte(err.Error()), nil
 	}
-	return out, err
+	return 0, text, err
 }
 
 // ask calls the leader, unless one of the checks has failed. A registry that does not exist answers as an empty one.
@@ -109,7 +129,7 @@ func (c call[Req, Resp]) ask(ctx context.Context, r *Registry, req Req, checks .
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	in := message{tenant: tenancy.FromContext(ctx), nonce: rand.Text()}
+	in := message[Req]{header: header{tenant: tenancy.FromContext(ctx), nonce: rand.Text()}, value: req}
 	if r.partition() == nil {
 		if _, err := r.route.UpToDate(ctx); err != nil {
 			return resp, err
@@ -118,16 +138,15 @@ func (c call[Req, Resp]) ask(ctx context.Context, r *Registry, req Req, checks .
 			return c.serve(&request{r.absent(), ctx, in.tenant, in.nonce}, req)
 		}
 	}
-	if in.body, err = json.Marshal(req); err != nil {
-		return resp, err
-	}
-	out, err := r.send(ctx, c.method, in)
+	var out message[Resp]
+	err = r.send(ctx, func(ctx context.Context, to raft.ServerAddress) (err error) {
+		out, err = c.method.Call(ctx, r.route.Peers, to, in)
+		return err
+	})
 	if out.code != 0 {
-		err = out.code.Errorf("%s", out.body)
-	} else if err == nil {
-		err = json.Unmarshal(out.body, &resp)
+		err = out.code.Errorf("%s", out.text)
 	}
-	return resp, err
+	return out.value, err
 }
 
 // askOrCreate is ask for a request that may be the first to store something.
@@ -140,14 +159,14 @@ func (c call[Req, Resp]) askOrCreate(ctx context.Context, r *Registry, req Req, 
 }
 
 // send calls the leader until it answers or ctx ends. The nonce makes a change idempotent.
-func (r *Registry) send(ctx context.Context, m calls.Method[message, message], in message) (message, error) {
+func (r *Registry) send(ctx context.Context, attempt func(context.Context, raft.ServerAddress) error) error {
 	c := route.LeaderCall{Partition: partitionName, Idempotent: true, AttemptTimeout: attemptTimeout,
 		AlsoRetry: route.Retriable}
-	out, err := route.CallLeader(ctx, r.route, c, func(ctx context.Context, to raft.ServerAddress) (message, error) {
-		return m.Call(ctx, r.route.Peers, to, in)
+	_, err := route.CallLeader(ctx, r.route, c, func(ctx context.Context, to raft.ServerAddress) (struct{}, error) {
+		return struct{}{}, attempt(ctx, to)
 	})
 	if route.Retriable(err) {
-		return out, api.Errorf(api.CodeCoordinatorNotAvailable, "the schema registry is unavailable: %v", err)
+		return api.Errorf(api.CodeCoordinatorNotAvailable, "the schema registry is unavailable: %v", err)
 	}
-	return out, err
+	return err
 }

@@ -2,24 +2,22 @@ package backup
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
+	"github.com/flotilla-log/flotilla/broker/internal/peers"
 	"github.com/flotilla-log/flotilla/broker/internal/storage"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/partition/transport"
 )
 
-var (
-	// methodStep carries a request and a reply as JSON, since both hold parts of a manifest.
-	methodStep = calls.Method[[]byte, []byte]{Number: peercall.BackupStep, Request: calls.Bytes,
-		Response: calls.Bytes}
-	methodHoldsLock = calls.Method[string, bool]{Number: peercall.BackupHoldsLock, Request: calls.String[string],
-		Response: calls.Bool}
-)
+// methodStep is JSON, since its messages hold parts of a manifest.
+const methodStep peers.JSON[request, reply] = peercall.BackupStep
+
+var methodHoldsLock = calls.Method[string, bool]{Number: peercall.BackupHoldsLock, Request: calls.String[string],
+	Response: calls.Bool}
 
 // step is a part of an attempt at a backup. See cut.go.
 type step string
@@ -79,37 +77,27 @@ type uploadResult struct {
 func (e *Engine) call(ctx context.Context, to api.BrokerID, req request) (rep reply, err error) {
 	ctx, cancel := context.WithTimeout(ctx, pollWait+e.route.CallTimeout)
 	defer cancel()
-	data, err := json.Marshal(req)
-	if err == nil {
-		data, err = methodStep.Call(ctx, e.route.Peers, metadata.ServerAddress(to), data)
-	}
-	if err == nil {
-		err = json.Unmarshal(data, &rep)
-	}
+	rep, err = methodStep.Call(ctx, e.route.Peers, metadata.ServerAddress(to), req)
 	if err != nil {
 		err = fmt.Errorf("broker %d: %s: %w", to, req.Step, err)
 	}
 	return rep, err
 }
 
-func (e *Engine) onStep(ctx context.Context, data []byte) ([]byte, error) {
-	var req request
-	if err := json.Unmarshal(data, &req); err != nil {
-		return nil, err
-	}
+func (e *Engine) onStep(ctx context.Context, req request) (reply, error) {
 	if err := e.checkStore(); err != nil {
-		return nil, err
+		return reply{}, err
 	}
 	if req.Step == stepProgress {
-		return json.Marshal(e.ownProgress())
+		return e.ownProgress(), nil
 	}
 	s, err := e.sessionFor(req)
 	if err != nil {
-		return nil, err
+		return reply{}, err
 	}
 	rep, err := s.ask(ctx, req)
 	if err != nil {
-		return nil, api.Errorf(api.CodeLeaderNotAvailable, "%v", err)
+		return reply{}, api.Errorf(api.CodeLeaderNotAvailable, "%v", err)
 	}
-	return json.Marshal(rep)
+	return rep, nil
 }
