@@ -19,9 +19,10 @@
 //	start.go, shutdown.go   the order in which the parts come up and go down, and why
 //	addresses.go, ready.go  where it is reached, and when it serves
 //	probes.go, caughtup.go  /livez and /readyz
+//	access.go, append.go    the interceptors of every call, and the admission of every batch
 //	calls.go                what brokers ask one another
 //
-// docs/internals/architecture.md says where each part is.
+// README.md is a map of the folders, and follows a record through them.
 package broker
 
 import (

@@ -8,6 +8,14 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
+// routineState is what watchRoutine leaves in ops.State for isRoutine.
+type routineState struct {
+	// routine says that the call only inspects an object, or concerns a temporary queue.
+	routine bool
+	// changed, unless it is nil, is set when the call writes to the registry.
+	changed *atomic.Bool
+}
+
 // watchRoutine prepares isRoutine. Clients declare their topology at each connect, and temporary queues for each
 // request. These calls would push the changes that matter out of the audit log.
 func watchRoutine(c *ops.Call) {
@@ -18,7 +26,7 @@ func watchRoutine(c *ops.Call) {
 	routine := false
 	switch a := c.Arg.(type) {
 	case *PurgeReady: // a purge does not write to the registry, so there is no change to watch for
-		c.State().Value = temporary(a.Queue)
+		c.State().Value = routineState{routine: temporary(a.Queue)}
 		return
 	case *DeclareQueue:
 		routine = a.Passive || a.Temporary()
@@ -29,20 +37,18 @@ func watchRoutine(c *ops.Call) {
 	case *AlterBinding:
 		routine = !a.ToExchange && temporary(Name{a.VHost, a.Destination})
 	}
-	if routine {
-		c.State().Value = true
-	} else {
-		c.Context, c.State().Value = WatchChange(c.Context)
+	state := routineState{routine: routine}
+	if !routine {
+		c.Context, state.changed = WatchChange(c.Context)
 	}
+	c.State().Value = state
 }
 
 // isRoutine reports whether a call concerned a temporary queue, or changed nothing.
 func isRoutine(c *ops.Call) bool {
-	if changed, ok := c.State().Value.(*atomic.Bool); ok {
-		return c.Err == nil && !changed.Load()
-	}
-	routine, _ := c.State().Value.(bool)
-	return routine
+	state, _ := c.State().Value.(routineState)
+	unchanged := state.changed != nil && c.Err == nil && !state.changed.Load()
+	return state.routine || unchanged
 }
 
 // audited describes a change of an object in a virtual host, unless the call is routine.

@@ -108,9 +108,13 @@ func putItem(b []byte, it item) []byte {
 }
 
 func (p page) encode() []byte {
-	b := wire.PutBool(wire.PutList(putDigest(nil, p.version), p.items, putItem), p.more)
+	b := putDigest(nil, p.version)
+	b = wire.PutList(b, p.items, putItem)
+	b = wire.PutBool(b, p.more)
 	b = wire.PutList(b, p.tombstones, putDigest)
-	return wire.PutUint(wire.PutUint(wire.PutUint(b, p.hiddenNeeded), p.hiddenOthers), p.unmirrored)
+	b = wire.PutUint(b, p.hiddenNeeded)
+	b = wire.PutUint(b, p.hiddenOthers)
+	return wire.PutUint(b, p.unmirrored)
 }
 
 // parsePage accepts only items that follow a key in ascending order.

@@ -1,7 +1,8 @@
 // Package publish implements mq.Publishing and mq.DeadLetters. It routes each message and copies it to its queues.
 //
 // Copies wait in an outbox: one for each partition of a durable queue, and one for each tenant's volatile queues on
-// each other broker. A goroutine sends what has collected there, so batches grow with the load and nothing lingers.
+// each other broker. A goroutine sends what has collected there, so batches grow with the load. A small batch
+// for a durable queue waits up to 5 ms for the senders of the previous one: see producer.linger.
 package publish
 
 import (

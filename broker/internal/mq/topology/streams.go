@@ -177,8 +177,12 @@ func (t *Topology) prepareStream(ctx context.Context, q queue, managed bool) err
 
 // checkPlacement refuses a stream whose writers must choose the partition of each record themselves.
 func (t *Topology) checkPlacement(q *mq.Queue) error {
-	switch s, stored := (subject{"stream", q.Name}), t.topicOf(q.Topic); {
-	case stored == nil:
+	stored := t.topicOf(q.Topic)
+	if stored == nil {
+		return nil
+	}
+	s := subject{"stream", q.Name}
+	switch {
 	case stored.Shards != nil:
 		return mq.Refuse(mq.PreconditionFailed, "%s is a Kinesis stream, to which AMQP cannot write", s)
 	case stored.KeyPartitioner() == "manual":

@@ -63,8 +63,8 @@ func findCandidates(ctx context.Context, cfg Config, m *format.Metadata, manifes
 				continue
 			}
 			p := partitionOf(f)
-			found[p] = append(found[p],
-				candidate{f.URI, manifest.FilePath(), f.Rows, f.Bytes, e.SequenceNumber, recent[e.SnapshotID]})
+			found[p] = append(found[p], candidate{uri: f.URI, manifest: manifest.FilePath(), rows: f.Rows, bytes: f.Bytes,
+				sequenceNumber: e.SequenceNumber, recent: recent[e.SnapshotID]})
 		}
 		if err := cfg.pace(ctx); err != nil {
 			return nil, err
