@@ -31,6 +31,7 @@ type block struct {
 	skipped  bool // preceded by <!-- not run: reason -->
 
 	needsClients bool // preceded by <!-- run with clients -->
+	exact        bool // preceded by <!-- exact output -->
 }
 
 func parsePage(text string) page {
@@ -45,6 +46,7 @@ func parsePage(text string) page {
 			p.blocks = append(p.blocks, block{
 				language: m[3], line: i + 2,
 				skipped: notRun.MatchString(previous), needsClients: previous == "<!-- run with clients -->",
+				exact: previous == "<!-- exact output -->",
 			})
 		case fence == "":
 			prose = append(prose, line)
@@ -97,9 +99,15 @@ func TestParsePage(t *testing.T) {
 		"   ```go", "   package main", "   ```",
 		"## Limits", "## [Limits](limits.md#all)",
 		"`f[T](x)`", "[ref]: other.md",
+		"<!-- exact output -->",
+		"```text", "42", "```",
 	}, "\n"))
 	for _, c := range []struct{ got, want any }{
-		{p.blocks, []block{{"sh", 4, "# comment [a](b)\n", true, false}, {"go", 8, "package main\n", false, true}}},
+		{p.blocks, []block{
+			{language: "sh", line: 4, code: "# comment [a](b)\n", skipped: true},
+			{language: "go", line: 8, code: "package main\n", needsClients: true},
+			{language: "text", line: 16, code: "42\n", exact: true},
+		}},
 		{p.anchors(), []string{"pubsub-and-queuelockms", "limits", "limits-1"}},
 		{p.links(), []string{"limits.md#all", "other.md"}},
 	} {

@@ -10,57 +10,111 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/flotilla-log/flotilla/scripts/ports"
 )
 
 // Three rules keep the examples away from any cluster but their own: flotilla is the wrapper in testdata, PATH has no
-// other network client, and a block that names an address is refused. They guard against mistakes; this is no sandbox.
+// other network client, and a block that names an address is refused, unless the wrapper replaces that address. They
+// guard against mistakes; this is no sandbox.
 var (
-	exampleTools = strings.Fields("bash cat cut grep head mkdir mktemp rm sed seq sleep sort tail tee tr wc")
+	exampleTools = strings.Fields("bash cat cut date grep head mkdir mktemp rm sed seq sleep sort tail tee tr wc")
 	namesAddress = regexp.MustCompile(`--brokers|--traces|kafka-check|localhost|://|/dev/(tcp|udp)|\d+(\.\d+){3}`)
+
+	// brokerAddress matches 127.0.0.1:72NL, the address of listener L of broker N, where N may be a variable.
+	brokerAddress = regexp.MustCompile(`(--brokers )?127\.0\.0\.1:72([1-3]|\$\{\w+\})[0-4]\b`)
 )
+
+// exampleListeners is the number of addresses that brokerAddress stands for.
+const exampleListeners = 3 * 5
 
 const pageTimeout = 3 * time.Minute
 
-// TestShellExamples runs the sh blocks of Getting started in order, in one shell and an empty directory.
+// TestShellExamples runs the sh blocks of each page in order, in one shell and a directory that has only the demo's
+// data. A text block that is marked <!-- exact output --> must be the standard output of the block before it.
 func TestShellExamples(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the binary and starts clusters")
 	}
 	binary := filepath.Join(t.TempDir(), "flotilla")
 	goBuild(t, "-o", binary, "./cmd/flotilla")
-	text, err := os.ReadFile(filepath.Join(root, "docs/start/getting-started.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	out, err := runPage(t, binary, string(text))
-	t.Log(out)
-	if err != nil {
-		t.Error(err)
+	for _, name := range []string{"getting-started.md", "run-a-cluster.md"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			text, err := os.ReadFile(filepath.Join(root, "docs/start", name))
+			if err != nil {
+				t.Fatal(err)
+			}
+			out, err := runPage(t, binary, string(text))
+			t.Log(out)
+			if err != nil {
+				t.Error(err)
+			}
+		})
 	}
 }
 
-// shellScript joins the blocks to run. Each command keeps the line number that it has on the page.
+// shellScript joins the blocks to run. Each command keeps the line number that it has on the page. If a block has exact
+// output, the script saves its standard output under the line number of that output.
 func shellScript(p page) (string, error) {
-	const prelude = `set -euo pipefail; trap 'echo "line $LINENO failed: $BASH_COMMAND" >&2' ERR` + "\n"
+	const prelude = `set -euo pipefail; trap 'echo "line $LINENO failed: $BASH_COMMAND" >&2' ERR; `
 	script := prelude
-	for _, b := range p.blocks {
+	for i, b := range p.blocks {
 		if b.language != "sh" || b.skipped || b.needsClients {
 			continue
 		}
-		if found := namesAddress.FindString(b.code); found != "" {
+		if found := namesAddress.FindString(brokerAddress.ReplaceAllString(b.code, "")); found != "" {
 			return "", fmt.Errorf("block at line %d: %q could reach another server: remove it, or mark the block with "+
 				"<!-- not run: reason -->", b.line, found)
 		}
-		script += strings.Repeat("\n", b.line-1-strings.Count(script, "\n")) + b.code
+		redirect := "exec >&2"
+		if i+1 < len(p.blocks) && p.blocks[i+1].exact {
+			redirect = fmt.Sprintf(`exec >"$EXAMPLE_STATE/%d"`, p.blocks[i+1].line)
+		}
+		script += strings.Repeat("\n", b.line-2-strings.Count(script, "\n")) + redirect + "\n" + b.code
 	}
 	if script == prelude {
 		return "", errors.New("no sh block to run")
 	}
 	return script, nil
+}
+
+// compareOutput checks the page's exact output against the files that its script has saved. Spacing does not count.
+func compareOutput(p page, dir string) error {
+	for _, b := range p.blocks {
+		if !b.exact {
+			continue
+		}
+		out, err := os.ReadFile(filepath.Join(dir, fmt.Sprint(b.line)))
+		if err != nil {
+			return err
+		}
+		if !slices.Equal(strings.Fields(string(out)), strings.Fields(b.code)) {
+			return fmt.Errorf("line %d shows:\n%s\nbut the commands printed:\n%s", b.line, b.code, out)
+		}
+	}
+	return nil
+}
+
+// linkDemoData puts the demo's data where it is in a checkout.
+func linkDemoData(t *testing.T, dir string) {
+	t.Helper()
+	const data = "scripts/demo/data"
+	source, err := filepath.Abs(filepath.Join(root, data))
+	if err == nil {
+		err = os.MkdirAll(filepath.Join(dir, filepath.Dir(data)), 0o700)
+	}
+	if err == nil {
+		err = os.Symlink(source, filepath.Join(dir, data))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // examplePath returns a directory with the only programs that examples can call by name.
@@ -85,11 +139,18 @@ func examplePath(t *testing.T) string {
 // runPage runs a page's examples, kills what they leave running, and returns their output.
 func runPage(t *testing.T, binary, text string) (string, error) {
 	t.Helper()
-	script, err := shellScript(parsePage(text))
+	p := parsePage(text)
+	script, err := shellScript(p)
 	if err != nil {
 		return "", err
 	}
+	lease, err := ports.Reserve(exampleListeners)
+	if err != nil {
+		return "", err
+	}
+	defer lease.Release()
 	state, work := t.TempDir(), t.TempDir()
+	linkDemoData(t, work)
 	scriptFile := filepath.Join(state, "page")
 	writeFile(t, scriptFile, script)
 	// With a pipe in place of a file, Wait would also wait for background processes.
@@ -105,6 +166,7 @@ func runPage(t *testing.T, binary, text string) (string, error) {
 	cmd.Dir, cmd.Stdout, cmd.Stderr = work, output, output
 	cmd.Env = []string{
 		"PATH=" + examplePath(t), "HOME=" + work, "TMPDIR=" + work, "EXAMPLE_BINARY=" + binary, "EXAMPLE_STATE=" + state,
+		"EXAMPLE_ADDRS=" + strings.Join(lease.Addrs, " "),
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
@@ -112,6 +174,9 @@ func runPage(t *testing.T, binary, text string) (string, error) {
 	}
 	err = cmd.Wait()
 	_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
+	if err == nil {
+		err = compareOutput(p, state)
+	}
 	out, readErr := os.ReadFile(output.Name())
 	return string(out), errors.Join(err, ctx.Err(), readErr)
 }
@@ -125,6 +190,9 @@ func TestRunPage(t *testing.T) {
 	t.Setenv("FLOTILLA_BROKERS", "inherited")
 	t.Setenv("FLOTILLA_CONFIG", "inherited")
 	const start = "flotilla dev &\nuntil flotilla health; do sleep 0.05; done\n"
+	const broker = "n=1; flotilla broker --grpc-addr 127.0.0.1:72${n}0 --peer-addr 127.0.0.1:7211 " +
+		"--gossip-addr 127.0.0.1:7212 --kafka-addr 127.0.0.1:7213 --metrics-addr 127.0.0.1:7214\n"
+	const exact = "\n```\n<!-- exact output -->\n```text\n"
 	for _, c := range []struct {
 		name, code, want string
 		fails            bool
@@ -134,7 +202,13 @@ func TestRunPage(t *testing.T) {
 		{"before the start", "flotilla topic list", "not running", true},
 		{"after the stop", start + "kill $! && wait\nflotilla topic list", "not running", true},
 		{"explicit address", "flotilla topic list --brokers other", "could reach another server", true},
-		{"broker", "flotilla broker", "with 'flotilla dev'", true},
+		{"broker on default ports", "flotilla broker", "needs --grpc-addr", true},
+		{"broker on reserved ports", broker + "FLOTILLA_BROKERS=127.0.0.1:7210 flotilla health", "mock health", false},
+		{"no such broker", "n=4; flotilla health --brokers 127.0.0.1:72${n}0", "no reserved address", true},
+		{"other port", "FLOTILLA_BROKERS=127.0.0.1:7070 flotilla health", "could reach another server", true},
+		{"other host", "FLOTILLA_BROKERS=other flotilla health", "no reserved address", true},
+		{"right output", "echo a b" + exact + "a  b", "", false},
+		{"wrong output", "echo a" + exact + "b", "but the commands printed", true},
 		{"other programs", "go version", "command not found", true},
 		{"one shell", "a=kept\n```\n```sh\necho $a", "kept", false},
 		{"skipped block", "echo ran\n```\n<!-- not run: fails -->\n```sh\nfalse", "ran", false},
