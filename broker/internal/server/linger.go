@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"time"
 )
@@ -33,6 +34,14 @@ func lingerLimit(nc net.Conn) int64 {
 		return lingerBytes
 	}
 	return lingerBytesUnauthenticated
+}
+
+// AwaitClose leaves the connection open until the client closes it, for protocols in which the client closes first. It
+// discards input, and also returns after d, after many bytes, and when the server stops. A handler calls it last.
+func (c *Client) AwaitClose(d time.Duration) {
+	c.client.ended.Store(true)
+	c.server.ReadWithin(c, d)
+	_, _ = io.CopyN(io.Discard, c.Conn, lingerLimit(c.Conn)) // above TLS, whose end may come without that of the socket
 }
 
 // linger returns when the connection can be closed without a reset, or at a limit. Nothing else may read meanwhile.

@@ -2,8 +2,10 @@ package server
 
 import (
 	"crypto/tls"
+	"errors"
 	"io"
 	"net"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -100,4 +102,29 @@ func TestLingeringEndsAfterManyBytes(t *testing.T) {
 		}
 	}
 	t.Fatal("the server keeps reading")
+}
+
+func TestAwaitCloseLetsTheClientCloseFirst(t *testing.T) {
+	eachLayer(t, func(t *testing.T, s *Server, connect func() net.Conn) {
+		returned := make(chan struct{})
+		s.HandleTCP(func(c *Client) {
+			defer close(returned)
+			_, _ = c.Read(make([]byte, 1))
+			c.AwaitClose(time.Hour)
+		})
+		nc := connect()
+		if _, err := io.WriteString(nc, "more than the handler reads"); err != nil {
+			t.Fatal(err)
+		}
+		_ = nc.SetReadDeadline(time.Now().Add(100 * time.Millisecond))
+		if _, err := nc.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Fatalf("before the client has closed: %v", err)
+		}
+		_ = nc.(interface{ CloseWrite() error }).CloseWrite() // with TLS, the socket stays open
+		select {
+		case <-returned:
+		case <-time.After(time.Minute):
+			t.Fatal("the client's end goes unnoticed")
+		}
+	})
 }

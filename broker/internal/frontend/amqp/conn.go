@@ -1,10 +1,13 @@
 package amqp
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"os"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -12,6 +15,9 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/server/pushconn"
 	"github.com/flotilla-log/flotilla/broker/rate"
 )
+
+// closeWait is how long RabbitMQ waits for a client to close its socket, unless the heartbeat interval is shorter.
+const closeWait = 30 * time.Second
 
 var (
 	errClientClosed = errors.New("the client closed the connection")
@@ -133,29 +139,41 @@ func (c *conn) finish(err error) {
 	if c.registered != nil {
 		c.registered.Close()
 	}
-	defer c.CloseAfter(5 * pushconn.CloseTimeout)()
-	c.WaitForWriter()
-	if _, err := c.nc.Write(last); err == nil && failed {
-		c.awaitCloseOK()
+	clientCloses := c.writeLast(last, failed)
+	if clientCloses && c.registered != nil {
+		c.in.discard()
+		c.nc.AwaitClose(min(cmp.Or(c.heartbeat, closeWait), closeWait))
 	}
 }
 
+// writeLast writes connection.close if the connection has failed, and otherwise connection.close-ok. It reports whether
+// the client is the one to close the socket. That is so after close-ok: amqp091-go takes an earlier end for a failure.
+func (c *conn) writeLast(last []byte, failed bool) (clientCloses bool) {
+	defer c.CloseAfter(5 * pushconn.CloseTimeout)()
+	c.WaitForWriter()
+	if _, err := c.nc.Write(last); err != nil {
+		return false
+	}
+	return !failed || c.awaitCloseOK()
+}
+
 // awaitCloseOK discards input. Closing a socket with unread data would reset it before the client has read the reason.
-func (c *conn) awaitCloseOK() {
+// It reports whether the client is the one to close the socket: it has sent connection.close too, or it is slow.
+func (c *conn) awaitCloseOK() (clientCloses bool) {
 	c.ReadFor(pushconn.CloseTimeout)
 	for {
 		f, err := c.in.next(c.frameMax)
 		if _, invalid := errors.AsType[exception](err); invalid {
 			c.in.discard()
 		} else if err != nil && !errors.Is(err, pushconn.ErrInterrupted) {
-			return
+			_ = c.nc.CloseWrite() // a client that will never answer learns of the end
+			return errors.Is(err, os.ErrDeadlineExceeded)
 		}
 		switch c.methodOf(f) {
 		case connectionClose:
-			_ = c.writeNow(newMethod(0, connectionCloseOK))
-			return
+			return c.writeNow(newMethod(0, connectionCloseOK)) == nil
 		case connectionCloseOK:
-			return
+			return false
 		}
 	}
 }
