@@ -13,6 +13,9 @@ type Usage struct {
 	Busy, NearlyFull bool
 	// DiskLimit is the DiskUsed up to which balancing may fill the broker; 0: no limit.
 	DiskLimit int64
+	// DiskMeasured is the size that the broker has reported. DiskUsed counts each replica that it is to have at the size
+	// of the partition's largest one, and so can exceed DiskCapacity.
+	DiskMeasured int64
 }
 
 // A disk is nearly full above diskHigh, and is relieved or filled to diskLow. Both rise in a cluster that is fuller.
@@ -28,7 +31,7 @@ const (
 func usageOf(s *metadata.State, sample *load.Cluster) map[api.BrokerID]*Usage {
 	usage := make(map[api.BrokerID]*Usage, len(sample.Brokers))
 	for id, b := range sample.Brokers {
-		usage[id] = &Usage{BrokerLoad: api.BrokerLoad{DiskCapacity: b.DiskCapacity}}
+		usage[id] = &Usage{BrokerLoad: api.BrokerLoad{DiskCapacity: b.DiskCapacity}, DiskMeasured: b.DiskUsed}
 	}
 	for p := range s.AllPartitions() {
 		l := sample.Partitions[uint64(p.Group)]

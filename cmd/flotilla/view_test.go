@@ -98,6 +98,8 @@ func TestViews(t *testing.T) {
 				Problem: "1 of 3 replicas on failed broker 2"},
 		},
 	})
+	cluster.SetDisks([]client.Series{{Broker: 1, Measure: "disk-free", Points: []int64{3 << 30}},
+		{Broker: 1, Measure: "disk-total", Points: []int64{100 << 30}}})
 	clients := clustercmd.ClientsToJSON(&client.ClientList{
 		Clients: []client.ClientGroup{
 			{Broker: 1, Listener: "PLAINTEXT", Host: "10.0.0.9", ClientID: "till-1", Software: "apache-kafka-java",

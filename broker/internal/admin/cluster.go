@@ -145,6 +145,7 @@ func countUnlisted(st *api.ClusterStatus, s *metadata.State) {
 
 func loadOf(v controller.View, id api.BrokerID) *api.BrokerLoad {
 	if u, known := v.Usage[id]; known && v.Alive[id] {
+		u.DiskUsed = cmp.Or(u.DiskMeasured, u.DiskUsed) // the controller of an older release sends only the latter
 		return &u.BrokerLoad
 	}
 	return nil

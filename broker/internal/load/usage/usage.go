@@ -31,6 +31,7 @@ var methodUsage = calls.Method[struct{}, []row]{
 		}
 		calls.Bool(f, &r.Busy)
 		calls.Bool(f, &r.NearlyFull)
+		calls.Int(f, &r.DiskMeasured)
 	}),
 }
 

@@ -46,6 +46,7 @@ for the check to pass before you stop the next broker or replace its disk.`,
 				}
 				view := ClusterToJSON(&s)
 				view.addStorage(cmd.Context(), admin)
+				view.addDisks(cmd.Context(), admin)
 				if err := a.Emit(view, func(w io.Writer) { WriteCluster(w, view) }); err != nil {
 					return err
 				}

@@ -47,6 +47,7 @@ type (
 		// KafkaListeners has the addresses that Kafka clients are told.
 		KafkaListeners []listenerJSON  `json:"kafkaListeners,omitempty"`
 		Load           *brokerLoadJSON `json:"load,omitempty"`
+		Disk           *diskJSON       `json:"disk,omitempty"`
 	}
 	brokerLoadJSON struct {
 		BytesIn      int64 `json:"bytesInPerSecond"`
@@ -120,9 +121,9 @@ func WriteCluster(w io.Writer, c *ClusterJSON) {
 	t := cli.NewTable("BROKER", "STATE", "REPLICAS", "LEADERS", "ROLES", "RACK", "CLIENTS", "KAFKA", "PEERS",
 		"GOSSIP", "VERSION", "IN/S", "OUT/S", "DISK")
 	for _, b := range c.Brokers {
-		in, out, disk := b.Load.cells()
+		in, out := b.Load.cells()
 		t.Row(b.ID, b.State, b.Replicas, b.Leaders, roles(b), cli.Dash(b.Rack), b.GRPCAddress, kafkaCell(b.KafkaListeners),
-			b.PeerAddress, b.GossipAddress, cli.Dash(b.Version), in, out, disk)
+			b.PeerAddress, b.GossipAddress, cli.Dash(b.Version), in, out, b.Disk.cell())
 	}
 	t.Write(w)
 	writeStorage(w, c.ObjectStore)
@@ -132,15 +133,11 @@ func WriteCluster(w io.Writer, c *ClusterJSON) {
 	writeClusterProblems(w, c)
 }
 
-func (l *brokerLoadJSON) cells() (in, out, disk string) {
+func (l *brokerLoadJSON) cells() (in, out string) {
 	if l == nil {
-		return "-", "-", "-"
+		return "-", "-"
 	}
-	disk = cli.KnownBytes(l.DiskUsed)
-	if l.DiskCapacity > 0 {
-		disk += fmt.Sprintf(" (%d%%)", 100*l.DiskUsed/l.DiskCapacity)
-	}
-	return cli.KnownBytes(l.BytesIn), cli.KnownBytes(l.BytesOut), disk
+	return cli.KnownBytes(l.BytesIn), cli.KnownBytes(l.BytesOut)
 }
 
 func writeClusterProblems(w io.Writer, c *ClusterJSON) {
