@@ -47,6 +47,9 @@ func (ts *Topics) checkNewTopic(req *api.CreateTopicRequest) error {
 	if err := checkDeadLetters(s, req.Name, req.Settings); err != nil {
 		return err
 	}
+	if err := ts.checkSpace(req.Name); err != nil {
+		return err
+	}
 	if req.Assignment != nil {
 		if err := ts.checkByHand(req); err != nil {
 			return err

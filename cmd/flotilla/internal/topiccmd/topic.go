@@ -76,7 +76,7 @@ func createTopic(ctx context.Context, a *cli.App, spec client.TopicSpec, ifNotEx
 				return err
 			}
 		case err != nil:
-			return err
+			return explainCreateFailure(ctx, admin, spec, err)
 		case spec.ValidateOnly:
 			did = "would create"
 		}
