@@ -330,3 +330,11 @@ func (b *Broker) fullDisks() (ids []api.BrokerID) {
 	}
 	return ids
 }
+
+func (b *Broker) checkDisk(tp api.TopicPartition) error {
+	p := b.node.Latest().Find(tp)
+	if p == nil {
+		return nil
+	}
+	return b.route.Error(b.replicas.Get(p).StorageFull(), &tp)
+}

@@ -206,6 +206,9 @@ func (h *Replica) StorageFull() error {
 	if r := h.Open(); r != nil {
 		return r.StorageFull()
 	}
+	if err := h.trouble(); errors.Is(err, raftlog.ErrNoSpace) { // it could not even be opened
+		return err
+	}
 	return nil
 }
 

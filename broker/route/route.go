@@ -148,12 +148,16 @@ func (r *Router) LedHereNow(tp api.TopicPartition) (*replicas.Replica, error) {
 	leader := r.leaderOf(p, h)
 	if leader == api.NoBroker {
 		if err := h.StorageFull(); err != nil {
-			return nil, &api.Error{Code: api.CodeStorageFull, TP: new(tp), Cause: err, Message: fmt.Sprintf(
-				"%s/%d has no leader because the disk is full on its replicas: a leader is elected once there is space",
-				tp.Topic, tp.Partition)}
+			return nil, noLeaderOnFullDisk(tp, err)
 		}
 	}
 	return nil, r.LeaderElsewhere(tp, leader)
+}
+
+func noLeaderOnFullDisk(tp api.TopicPartition, cause error) error {
+	return &api.Error{Code: api.CodeStorageFull, TP: &tp, Cause: cause, Message: fmt.Sprintf(
+		"%s/%d has no leader because the disk is full on its replicas: a leader is elected once there is space",
+		tp.Topic, tp.Partition)}
 }
 
 // ledWhileStopping serves what is led to the end, and sends everyone else away.
@@ -212,9 +216,14 @@ func (r *Router) leaderOf(p *metadata.Partition, h *replicas.Replica) api.Broker
 }
 
 // LeaderElsewhere is the error for who asked this broker about a partition that another one leads (CodeNotLeader), or
-// that has no leader at the moment (CodeLeaderNotAvailable).
+// that has no leader at the moment (CodeLeaderNotAvailable, or CodeStorageFull if this broker's replica cannot write).
 func (r *Router) LeaderElsewhere(tp api.TopicPartition, leader api.BrokerID) error {
 	if leader == api.NoBroker {
+		if p := r.Metadata.Latest().Find(tp); p != nil {
+			if err := r.Replicas().Get(p).StorageFull(); errors.Is(err, raftlog.ErrNoSpace) {
+				return noLeaderOnFullDisk(tp, err)
+			}
+		}
 		return &api.Error{Code: api.CodeLeaderNotAvailable, TP: &tp,
 			Message: fmt.Sprintf("%s/%d has no leader at the moment: try again shortly", tp.Topic, tp.Partition)}
 	}

@@ -19,6 +19,7 @@ func (p localPublisher) Stored(sequence uint64, err error) {
 	p.next.Stored(sequence, p.key.LocalError(err))
 }
 func (p localPublisher) Blocked(reason string) { p.next.Blocked(p.key.LocalText(reason)) }
+func (p localPublisher) FailsFast() bool       { return FailsFast(p.next) }
 
 type localReceiver struct {
 	next Receiver

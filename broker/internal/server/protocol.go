@@ -82,6 +82,8 @@ type Host struct {
 	AddrOf func(ctx context.Context, id api.BrokerID, protocol string) (string, error)
 	// FullDisks lists the brokers that report a full disk.
 	FullDisks func() []api.BrokerID
+	// CheckDisk returns CodeStorageFull while this broker's replica of a partition refuses records because of its disk.
+	CheckDisk func(api.TopicPartition) error
 	// CertificateExpires returns when the broker's certificate expires, or the zero time if it has none.
 	CertificateExpires func() time.Time
 	// Secured is true if all clients authenticate and ACLs apply.

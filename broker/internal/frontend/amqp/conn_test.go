@@ -255,3 +255,19 @@ func BenchmarkConfirmedPublish(b *testing.B) {
 		}
 	}
 }
+
+func TestOverlappingWaitsBlockOnce(t *testing.T) {
+	simulate(t, func(f *fixture) {
+		f.pending = make(chan mq.Publish, 2)
+		c := f.connect("", 0)
+		c.send(confirmFrame, publishFrames("pending", 1), publishFrames("pending", 1))
+		first, second := <-f.pending, <-f.pending
+		first.Publisher.Blocked("low on disk")
+		second.Publisher.Blocked("low on disk")
+		c.expect(connectionBlocked)
+		first.Publisher.Blocked("")
+		c.expectNoMethod()
+		second.Publisher.Blocked("")
+		c.expect(connectionUnblocked)
+	})
+}

@@ -18,7 +18,7 @@ func (c *conn) hold(n int64) error {
 	return err
 }
 
-// tellBlocked tells the client why the broker has stopped reading, or with an empty reason that it has resumed.
+// tellBlocked tells the client why its messages have to wait, or with an empty reason that none waits any more.
 func (c *conn) tellBlocked(reason string) {
 	switch {
 	case !c.wantsBlocked:

@@ -212,6 +212,7 @@ func (p *producer) publish(in *incoming) {
 		p.model.Post(func() { done(err) })
 		return
 	}
+	m.Awaited = !in.settled
 	p.model.Send(m, tx, done)
 }
 

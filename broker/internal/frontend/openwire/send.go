@@ -63,6 +63,7 @@ func (c *conn) send(w *codec.Message) {
 	if t != nil {
 		tx, t.session, t.sent = t.Tx, w.Producer.Session, true
 	}
+	m.Awaited = w.ResponseRequired
 	c.Send(&m, tx, done)
 }
 

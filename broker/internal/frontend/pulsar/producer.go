@@ -100,6 +100,9 @@ func (p *producer) start(ctx context.Context, r *wire.Producer, t target) error 
 	if err := leader.CheckBacklog(ctx); err != nil {
 		return err
 	}
+	if err := p.checkReconnection(t); err != nil {
+		return err
+	}
 	version, err := c.server.admin.AddSchema(ctx, t.broker, t.name, schemaOf(r.Schema))
 	if err != nil {
 		return err

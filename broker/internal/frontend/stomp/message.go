@@ -58,6 +58,7 @@ func (c *conn) send(f *frame) error {
 	if t != nil {
 		tx = t.Tx
 	}
+	_, m.Awaited = f.headers["receipt"]
 	c.Send(m, tx, nil)
 	return context.Cause(c.Context())
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 	"sync"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -132,8 +133,13 @@ func invoke[T, A, R any](
 	}
 	ctx, cancel := context.WithTimeout(ctx, server.RetryTimeout)
 	defer cancel()
+	began := time.Now()
 	err = server.Retry(ctx, func() error {
 		result, err = ops.Invoke(ctx, c.broker, op, f, arg)
+		if op == mq.OpDeclareQueue && err != nil && api.CodeOf(err) == api.CodeStorageFull &&
+			time.Since(began) >= mq.FullDiskWait {
+			return Errorf(LimitExceeded, "%v", err) // a send that has to create its queue fails like any other
+		}
 		return err
 	})
 	if err != nil {

@@ -37,6 +37,9 @@ type Message struct {
 	OriginalDestination Destination
 	// Options apply if sending the message creates its queue. They are not stored with the message.
 	Options QueueOptions
+	// Awaited says that the sender expects the outcome. A full disk then fails the send, which otherwise waits for
+	// space. It is not stored with the message.
+	Awaited bool
 
 	ID, CorrelationID, Type      string
 	ContentType, ContentEncoding string

@@ -13,10 +13,11 @@ import (
 
 // sending is the mq.Publisher of one message.
 type sending struct {
-	conn   *Conn
-	epoch  *epoch
-	done   func(error)
-	fanout bool // it goes to subscriptions
+	conn    *Conn
+	epoch   *epoch
+	done    func(error)
+	fanout  bool // it goes to subscriptions
+	awaited bool
 }
 
 // Send starts to store a message, or adds it to tx unless that is nil. done gets the outcome. A failure prevents the
@@ -84,7 +85,7 @@ func (c *Conn) send(m *Message, err error, tx *Tx, done func(error)) {
 		}
 		return
 	}
-	s, queues := &sending{conn: c, done: done}, 0
+	s, queues := &sending{conn: c, done: done, awaited: m.Awaited}, 0
 	c.locked(func() {
 		s.epoch = c.epoch
 		s.epoch.unstored++
@@ -182,3 +183,6 @@ func (s *sending) finish(err error) {
 
 // Blocked implements mq.Publisher.
 func (s *sending) Blocked(reason string) { s.conn.socket.ReportBlocked(reason) }
+
+// FailsFast implements mq.FailFastPublisher.
+func (s *sending) FailsFast() bool { return s.awaited }

@@ -40,6 +40,9 @@ func (s *Service) awaitRoom(ctx context.Context, to []mq.Destination, p mq.Publi
 		if reason == "" {
 			return nil
 		}
+		if err := s.refusalOnFullDisk(to, p); err != nil {
+			return err
+		}
 		if !told && p != nil && (overdue || reason == lowOnDisk) {
 			told = true
 			p.Blocked(reason)
@@ -94,11 +97,23 @@ func (s *Service) Pools() []pool.Usage {
 	return []pool.Usage{{Name: poolName, Used: int64(s.pendingBytes()), Limit: int64(2 * s.limit)}}
 }
 
+// setAlarm records that a queue has refused a batch for lack of space, or with an empty reason that this is over. It
+// may remove batches from the outbox's producer. Only the outbox's goroutine calls it, with no attempt in flight.
 func (s *Service) setAlarm(o *outbox, reason string) {
 	defer s.freed.Notify()
+	since := s.noteAlarm(o, reason)
+	if reason != "" {
+		o.stall(since)
+	}
+}
+
+func (s *Service) noteAlarm(o *outbox, reason string) (since time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	o.alarm = reason
+	if reason != o.alarm {
+		o.alarm, o.alarmSince, o.diskFull = reason, time.Now(), false
+	}
+	return o.alarmSince
 }
 
 func (s *Service) pendingBytes() int {

@@ -31,8 +31,16 @@ type receipt struct {
 	sequence  uint64
 	left      atomic.Int32
 	due       bool // of a scheduled message, whose sender can no longer be refused, so no length limit rejects it
+	blocked   atomic.Bool
 	failure   atomic.Pointer[error]
 	first     [1]mq.Destination // saves an allocation in routing
+}
+
+// block tells the publisher that the message waits, until its outcome. The caller has a copy without an outcome.
+func (r *receipt) block(reason string) {
+	if r.publisher != nil && !r.blocked.Swap(true) {
+		r.publisher.Blocked(reason)
+	}
 }
 
 func (r *receipt) done(err error) {
@@ -45,6 +53,9 @@ func (r *receipt) done(err error) {
 	}
 	if r.left.Add(-1) > 0 || r.publisher == nil {
 		return
+	}
+	if r.blocked.Load() {
+		r.publisher.Blocked("")
 	}
 	if failure := r.failure.Load(); failure != nil {
 		err = *failure
@@ -90,6 +101,9 @@ type outbox struct {
 	gate *linger.Gate
 	// drain returns when the outbox is empty and its entries have outcomes. Only the outbox's goroutine calls it.
 	drain func()
+	// stall deals with the entries of a durable queue that has refused them for lack of space since a time. Only the
+	// outbox's goroutine calls it.
+	stall func(since time.Time)
 	// passed counts the first entries of a durable queue that all have an outcome.
 	passed atomic.Int64
 
@@ -100,6 +114,8 @@ type outbox struct {
 	taken        int64 // entries that have left waiting; only the outbox's goroutine changes it
 	running      bool
 	alarm        string // why the queue takes no messages, if it does not
+	alarmSince   time.Time
+	diskFull     bool // is the cause of an alarm that has lasted for mq.FullDiskWait
 }
 
 func (s *Service) add(e entry) error {
@@ -139,7 +155,8 @@ func (s *Service) newOutbox(a address) *outbox {
 	if a.topic == "" {
 		o.drain = (&relay{s: s, o: o}).drain
 	} else {
-		o.drain = (&producer{s: s, o: o}).drain
+		p := &producer{s: s, o: o}
+		o.drain, o.stall = p.drain, p.stall
 	}
 	s.outboxes[a] = o
 	return o

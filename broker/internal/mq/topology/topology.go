@@ -138,16 +138,21 @@ func (t *Topology) Leased(id api.BrokerID) bool { return t.registry.Leased(id) }
 
 var errConflict = api.Errorf(api.CodeCoordinatorNotAvailable, "the request conflicts with concurrent changes")
 
-// attempt calls try with a current copy, and again after a retriable error.
+// attempt calls try with a current copy, and again after a retriable error. It leaves a longer wait for disk space to
+// its caller.
 func (t *Topology) attempt(ctx context.Context, vhost string, try func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, registry.RequestTimeout)
 	defer cancel()
+	began := time.Now()
 	for pauses := wake.NewBackoff(time.Millisecond, 100*time.Millisecond); ; {
 		err := t.current(ctx, vhost)
 		if err == nil {
 			err = try(ctx)
 		}
 		e, ok := errors.AsType[*api.Error](err)
+		if ok && e.Code == api.CodeStorageFull && time.Since(began) >= mq.FullDiskWait {
+			return err
+		}
 		if !ok || !e.Code.Retriable() || t.route.Stopping() || !wake.Pause(ctx, pauses.NextBackOff()) {
 			return err
 		}

@@ -34,18 +34,24 @@ func (c *Conn) Hold(n int64) error {
 // Release undoes Hold. It does nothing after End, which releases everything.
 func (c *Conn) Release(n int64) { c.memory.Release(min(n, c.memory.Held())) }
 
-// ReportBlocked records why the broker has stopped reading, or with an empty reason that it has resumed. Hold calls it
-// by itself. Any goroutine may call it.
+// ReportBlocked records why the client's input has to wait, or with an empty reason the end of one such wait. Hold
+// calls it by itself. Any goroutine may call it.
 func (c *Conn) ReportBlocked(reason string) {
-	blocked := reason != ""
-	was := c.blocked.Swap(blocked)
-	if was != blocked && c.opts.OnBlocked != nil {
+	c.blocking.Lock()
+	defer c.blocking.Unlock()
+	was := c.Blocked()
+	if reason != "" {
+		c.waits.Add(1)
+	} else {
+		c.waits.Add(-1)
+	}
+	if c.Blocked() != was && c.opts.OnBlocked != nil {
 		c.opts.OnBlocked(reason)
 	}
 }
 
-// Blocked reports whether the last ReportBlocked had a reason. Any goroutine may call it.
-func (c *Conn) Blocked() bool { return c.blocked.Load() }
+// Blocked reports whether any wait of ReportBlocked has yet to end. Any goroutine may call it.
+func (c *Conn) Blocked() bool { return c.waits.Load() > 0 }
 
 // EvictIfSlow disconnects a client that holds memory that others need, and keeps the reader waiting until done.
 func (c *Conn) EvictIfSlow() (done func()) { return c.memory.EvictIfSlow(c.client) }

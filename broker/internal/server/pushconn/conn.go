@@ -43,7 +43,7 @@ type Options struct {
 	OnBlocked func(reason string)
 }
 
-// Conn is a client's connection. Its only lock guards the tasks, and nothing is called while that lock is held.
+// Conn is a client's connection. mu guards the tasks, and nothing is called while it is held.
 type Conn struct {
 	server *server.Server
 	client *server.Client
@@ -64,9 +64,11 @@ type Conn struct {
 
 	session     atomic.Pointer[api.Session] // never nil
 	interrupted atomic.Bool
-	blocked     atomic.Bool
+	waits       atomic.Int32  // see ReportBlocked
 	progress    chan struct{} // wakes the reader in Await
 	writer      writer
+
+	blocking sync.Mutex // keeps the calls of OnBlocked in order
 
 	mu    sync.Mutex
 	tasks []func() error
