@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -19,13 +20,30 @@ type Tail struct {
 	NextOffset          record.Offset
 	// Servers is the latest configuration in the log.
 	Servers []raft.Server
+	// Committed is the offset below which the replica knows its records to be committed. A later leader may have put
+	// other records at the offsets from there on. A replica that has had no leader since its start knows only its
+	// checkpoint.
+	Committed record.Offset
+	// LastAppended is when a leader appended the last entry, by its own clock. It is zero if the log does not tell.
+	LastAppended time.Time
 }
 
 // Tail describes the end of the log.
 func (r *Replica) Tail() Tail {
 	t := Tail{NextOffset: r.log.NextOffset(), Servers: r.raft.GetConfiguration().Configuration().Servers}
 	t.LastIndex, t.LastTerm = r.log.End()
+	_, t.Committed = r.Bounds()
+	t.LastAppended = appendTime(r.log, t.LastIndex)
 	return t
+}
+
+// appendTime returns the zero time for an entry that cannot be read.
+func appendTime(log *raftlog.Log, index uint64) time.Time {
+	var e raft.Log
+	if err := log.GetLog(index, &e); err != nil {
+		return time.Time{}
+	}
+	return e.AppendedAt
 }
 
 // ReadTail is Replica.Tail for a replica that is not open. It opens the log, and so has the errors of raftlog.Open.
@@ -41,6 +59,7 @@ func ReadTail(fsys vfs.FS, dir string) (t Tail, err error) {
 	}
 	t.LastIndex, t.LastTerm = log.End()
 	t.NextOffset, t.Servers = log.NextOffset(), checkpoint.Configuration.Servers
+	t.Committed, t.LastAppended = checkpoint.NextOffset, appendTime(log, t.LastIndex)
 	for i := t.LastIndex; i > uint64(checkpoint.Index); i-- {
 		if log.NoConfiguration(i) {
 			continue

@@ -32,6 +32,9 @@ type Loss struct {
 	Joiner bool
 	// Unseen adds a broker while the survivors are down. It is lost too, and the operator does not name it.
 	Unseen bool
+	// Stale cuts the survivors off first. They get records that they cannot commit, lose their power, and start again
+	// only after the others have acknowledged more records and are lost.
+	Stale bool
 	// Moving reassigns all partitions just before the loss.
 	Moving bool
 	// Restart cuts the survivors' power after the loss. They have no snapshot of the metadata then.
@@ -75,7 +78,10 @@ type lossRun struct {
 // lossPartition is the model of one partition. Each record's value is its number.
 type lossPartition struct {
 	written int
-	acked   map[int64]int // by offset
+	acked   map[int64]int     // by offset
+	ackedAt map[int]time.Time // by number
+	// verdicts are what the plans and reports have said that the partition may lack.
+	verdicts []string
 	// held is the offset below which a survivor had all records. outcome is nil if the partition kept its majority.
 	held    int64
 	outcome *client.RecoveredPartition
@@ -89,7 +95,8 @@ func (r *run) runLoss(rng *rand.Rand) Result {
 		do   func() error
 	}{
 		{"starting", l.start}, {"losing brokers", l.lose}, {"refusals", l.refusals}, {"recovering", l.recoverCluster},
-		{"records", l.checkRecords}, {"new topic", l.checkNewTopic}, {"lost brokers return", l.returnLost},
+		{"verdicts", l.checkVerdicts}, {"records", l.checkRecords},
+		{"new topic", l.checkNewTopic}, {"lost brokers return", l.returnLost},
 		{"replacing", l.replace}, {"repair", l.awaitRepair}, {"records after the repair", l.checkRecords},
 		{"unknown object", l.checkUnknownObject},
 	} {
@@ -209,10 +216,10 @@ func (l *lossRun) reassign(shift int32) error {
 }
 
 // write appends three records to each partition, one at a time.
-func (l *lossRun) write(within time.Duration) error {
+func (l *lossRun) write(within time.Duration, opts ...client.ProducerOption) error {
 	ctx, cancel := context.WithTimeout(context.Background(), within)
 	defer cancel()
-	producer, err := l.client.NewProducer()
+	producer, err := l.client.NewProducer(opts...)
 	if err != nil {
 		return err
 	}
@@ -232,14 +239,14 @@ func (l *lossRun) write(within time.Duration) error {
 
 func (p *lossPartition) append(ctx context.Context, producer *client.Producer, partition int32) error {
 	p.written++
+	if p.acked == nil {
+		p.acked, p.ackedAt = map[int64]int{}, map[int]time.Time{}
+	}
 	result, err := producer.Append(ctx, lossTopic, partition, []*client.Record{{Value: []byte(strconv.Itoa(p.written))}})
 	if err != nil {
 		return err
 	}
-	if p.acked == nil {
-		p.acked = map[int64]int{}
-	}
-	p.acked[result.BaseOffset] = p.written
+	p.acked[result.BaseOffset], p.ackedAt[p.written] = p.written, time.Now()
 	return nil
 }
 
@@ -259,6 +266,11 @@ func (l *lossRun) lose() error {
 			return err
 		}
 	}
+	if l.Stale {
+		if err := l.leaveBehind(); err != nil {
+			return err
+		}
+	}
 	if l.Moving {
 		if err := l.reassign(2); err != nil {
 			return err
@@ -267,16 +279,16 @@ func (l *lossRun) lose() error {
 	}
 	for i, n := range l.lost {
 		n.Kill(true)
-		if i < len(l.lost)-1 && !l.Moving && !l.Unseen {
+		if i < len(l.lost)-1 && !l.Moving && !l.Unseen && !l.Stale {
 			_ = l.write(4 * time.Second) // some partitions have lost their majority already
 		}
 	}
-	if l.Unseen {
+	if l.Unseen || l.Stale {
 		l.startAll(l.survivors...)
 	}
 	_ = sleep(context.Background(), 6*time.Second)
 	for i := range l.partitions {
-		l.partitions[i].held = l.heldOf(int32(i))
+		l.partitions[i].held = max(l.partitions[i].held, l.heldOf(int32(i)))
 	}
 	if err := l.leaveUnknownObject(); err != nil {
 		return err
@@ -333,7 +345,7 @@ func (l *lossRun) heldOf(partition int32) (held int64) {
 		s, _ := n.Up().LocalReplica(api.TopicPartition{Topic: lossTopic, Partition: partition})
 		held = max(held, int64(s.HighWatermark))
 	}
-	if len(l.c.Members()) == 3 {
+	if len(l.c.Members()) == 3 && !l.Stale {
 		for offset := range l.partitions[partition].acked {
 			held = max(held, offset+1)
 		}
@@ -393,6 +405,7 @@ func (l *lossRun) recoverCluster() error {
 	if !slices.ContainsFunc(report.Partitions, func(p client.RecoveredPartition) bool { return p.Action == "forced" }) {
 		return errors.New("no partition was forced")
 	}
+	l.noteVerdicts(plan)
 	l.note(report)
 	again, err := l.ask(client.RecoverRequest{Execute: true, RecreateEmpty: true})
 	if err != nil {
@@ -413,6 +426,7 @@ func (l *lossRun) token() string {
 }
 
 func (l *lossRun) note(report client.RecoveryReport) {
+	l.noteVerdicts(report)
 	for _, p := range report.Partitions {
 		if p.Topic == lossTopic {
 			l.partitions[p.Partition].outcome = &p
@@ -422,15 +436,6 @@ func (l *lossRun) note(report client.RecoveryReport) {
 
 // checkRecords writes new records, and reads all partitions from their beginning.
 func (l *lossRun) checkRecords() error {
-	for i := range l.partitions {
-		p := &l.partitions[i]
-		if p.outcome != nil && p.outcome.LastOffset+1 < p.held {
-			return fmt.Errorf("a survivor had the offsets below %d, and the report says %+v", p.held, *p.outcome)
-		}
-		if p.outcome != nil && p.held >= 0 {
-			p.forgetFrom(p.outcome.LastOffset + 1)
-		}
-	}
 	if err := l.write(servedWithin); err != nil {
 		return err
 	}
@@ -442,44 +447,49 @@ func (l *lossRun) checkRecords() error {
 	return nil
 }
 
-// forgetFrom drops the acknowledged records that the report gives as lost.
-func (p *lossPartition) forgetFrom(end int64) {
-	for offset := range p.acked {
-		if offset >= end {
-			delete(p.acked, offset)
-		}
-	}
-	p.held = -1
-}
-
-func (l *lossRun) readPartition(partition int32) error {
+// readAll reads a partition from its beginning up to the last record that was written.
+func (l *lossRun) readAll(partition int32) (all []*client.Record, _ error) {
 	ctx, cancel := context.WithTimeout(context.Background(), readWithin)
 	defer cancel()
 	k, err := l.client.NewConsumer()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer func() { _ = k.Close() }()
 	if err := k.Assign(client.Assignment{Topic: lossTopic, Partition: partition, Start: client.Earliest()}); err != nil {
+		return nil, err
+	}
+	for len(all) == 0 || numberOf(all[len(all)-1]) < l.partitions[partition].written {
+		records, err := k.Poll(ctx)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, records...)
+	}
+	return all, nil
+}
+
+func numberOf(rec *client.Record) int {
+	number, _ := strconv.Atoi(string(rec.Value))
+	return number
+}
+
+func (l *lossRun) readPartition(partition int32) error {
+	records, err := l.readAll(partition)
+	if err != nil {
 		return err
 	}
 	p, found, last, epoch := &l.partitions[partition], 0, 0, int32(0)
-	for last < p.written {
-		records, err := k.Poll(ctx)
-		if err != nil {
-			return err
+	for _, rec := range records {
+		number := numberOf(rec)
+		want, acked := p.acked[rec.Offset]
+		if number <= last || acked && number != want {
+			return fmt.Errorf("offset %d has record %d after %d; acknowledged: %v", rec.Offset, number, last, p.acked)
 		}
-		for _, rec := range records {
-			number, _ := strconv.Atoi(string(rec.Value))
-			want, acked := p.acked[rec.Offset]
-			if number <= last || acked && number != want {
-				return fmt.Errorf("offset %d has record %d after %d; acknowledged: %v", rec.Offset, number, last, p.acked)
-			}
-			if acked {
-				found++
-			}
-			last, epoch = number, rec.LeaderEpoch
+		if acked {
+			found++
 		}
+		last, epoch = number, rec.LeaderEpoch
 	}
 	if found != len(p.acked) {
 		return fmt.Errorf("read %d of the acknowledged records %v", found, p.acked)

@@ -358,6 +358,7 @@ var scenarios = []Plan{
 	losing("recover-partitions-only", 5, Loss{Lost: []int32{4, 5}, Moving: true, ReplaceFirst: true}),
 	losing("recover-from-nonvoter", 3, Loss{Lost: []int32{1, 2, 3}, Joiner: true}),
 	losing("recover-unseen-joiner", 3, Loss{Lost: []int32{2, 3}, Unseen: true}),
+	losing("recover-stale-leader", 3, Loss{Lost: []int32{2, 3}, Stale: true}),
 	losing("recover-from-level-9", 3, Loss{Lost: []int32{2, 3}, Restart: true, Level9: true}),
 	seeded(1, icebergFaults()),
 }

@@ -108,10 +108,16 @@ func (d *driver) forcePartitions(ctx context.Context, r *metadata.Recovery) erro
 		}
 	}
 	cmd := &metadata.ForcePartitions{ID: r.ID, Partitions: held.plan(s, r.RecreateEmpty)}
+	findings := held.doubts(cmd.Partitions).findings(cmd.Partitions)
 	for i := range cmd.Partitions {
 		cmd.Partitions[i].TP = api.TopicPartition{} // the command finds it by the group, and its size is limited
 	}
 	if _, err := d.node.Propose(ctx, cmd); err != nil {
+		return err
+	}
+	// A forced replica commits its whole log, so no later survey has these facts. After a crash here, the report doubts
+	// all offsets.
+	if err := d.addFindings(ctx, r, findings...); err != nil {
 		return err
 	}
 	d.cfg.AtStep(StepAssigned)

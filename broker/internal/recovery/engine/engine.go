@@ -43,6 +43,7 @@
 //  9. Every step can be repeated. Before step 3 is stored the operator repeats the command, and afterwards any
 //     controller continues from the record.
 //  10. No copy that a plan can choose is deleted before the end, and the corrupt copies stay afterwards.
+//  11. The report never says that a forced partition has lost nothing (doubt.go).
 package engine
 
 import (

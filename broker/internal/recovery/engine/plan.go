@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -25,6 +26,9 @@ type logCopy struct {
 	NextOffset                int64
 	// Voters are the server IDs of the voters in the log's latest configuration.
 	Voters []string
+	// Committed and LastAppended are those of partition.Tail. The metadata has neither.
+	Committed    int64     `json:",omitempty"`
+	LastAppended time.Time `json:",omitzero"`
 }
 
 func compareLogs(a, b logCopy) int {
@@ -212,7 +216,8 @@ func holdingsOf(surveys []survey) holdings {
 				continue
 			}
 			c := logCopy{Member: s.Member, ServerID: h.ServerID, Term: h.Term, LastIndex: h.LastIndex,
-				LastTerm: h.LastTerm, NextOffset: int64(h.NextOffset)}
+				LastTerm: h.LastTerm, NextOffset: int64(h.NextOffset), Committed: int64(h.Committed),
+				LastAppended: h.LastAppended}
 			for _, server := range h.Servers {
 				if server.Suffrage == raft.Voter {
 					c.Voters = append(c.Voters, string(server.ID))
@@ -252,7 +257,6 @@ func (h holdings) plan(s *metadata.State, recreateEmpty bool) (out []metadata.Re
 			e.Action, e.NextOffset = metadata.PartitionForced, c.NextOffset
 			e.Survivor = metadata.Replica{Broker: c.Member.Broker, ServerID: c.ServerID}
 			e.Behind = !c.votes() || c.LastTerm < uint64(p.LeaderEpoch)
-			e.Led = p.Leader == c.Member.Broker && c.LastTerm == uint64(p.LeaderEpoch)
 		case h.awaitsRecreation(p):
 			continue
 		case recreateEmpty && len(hosts) > 0:

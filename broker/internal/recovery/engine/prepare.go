@@ -159,7 +159,7 @@ func (e *Engine) planAndBegin(ctx context.Context, s situation, req recovery.Req
 	if req.Execute {
 		err = e.begin(ctx, s, plan, held.unknown(s.state))
 	}
-	return reportOf(s.state, plan), err
+	return planReport(s.state, plan, held.doubts(plan.Partitions)), err
 }
 
 func (e *Engine) surveyAll(ctx context.Context, brokers []api.BrokerID, req surveyRequest) (holdings, error) {

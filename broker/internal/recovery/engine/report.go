@@ -21,17 +21,25 @@ func (e *Engine) LastRecovery(context.Context, struct{}) (recovery.Report, error
 	return reportOf(s, s.Recovery), nil
 }
 
-// reportOf puts a record, or a plan in the form of one, into words.
+// reportOf puts a record into words.
 func reportOf(s *metadata.State, r *metadata.Recovery) recovery.Report {
+	stored, findings := splitFindings(r.Findings)
+	out := planReport(s, r, stored)
+	out.Findings = findings
+	return out
+}
+
+// planReport puts a plan into words, which has the form of a record without findings.
+func planReport(s *metadata.State, r *metadata.Recovery, known doubts) recovery.Report {
 	out := recovery.Report{ID: r.ID, ClusterID: s.ClusterID, Phase: string(r.Phase), StartedMs: r.StartedMs,
-		FinishedMs: r.FinishedMs, Lost: brokersOf(r.Lost), Warnings: warnings(s, r), Findings: r.Findings,
+		FinishedMs: r.FinishedMs, Lost: brokersOf(r.Lost), Warnings: warnings(s, r),
 		Metadata: recovery.Metadata{Forced: r.MetadataForced, Survivor: r.MetadataSurvivor, LastIndex: r.MetadataIndex,
 			Missing: "nothing"}}
 	if r.MetadataForced {
 		out.Metadata.Missing = "the latest changes of topics, settings, users and ACLs"
 	}
 	for _, p := range r.Partitions {
-		out.Partitions = append(out.Partitions, partitionReport(s, p))
+		out.Partitions = append(out.Partitions, partitionReport(s, p, known))
 	}
 	slices.SortFunc(out.Partitions, func(a, b recovery.Partition) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
@@ -39,24 +47,17 @@ func reportOf(s *metadata.State, r *metadata.Recovery) recovery.Report {
 	return out
 }
 
-func partitionReport(s *metadata.State, p metadata.RecoveredPartition) recovery.Partition {
+func partitionReport(s *metadata.State, p metadata.RecoveredPartition, known doubts) recovery.Partition {
 	out := recovery.Partition{TopicPartition: p.TP, Action: string(p.Action), Survivor: p.Survivor.Broker,
 		LastOffset: p.NextOffset - 1}
-	tail := fmt.Sprintf("records from offset %d on", p.NextOffset)
-	if t := s.Topic(p.TP.Topic); t != nil && t.Kind == metadata.KindCoordinator {
-		tail = "the latest changes of its state"
-	}
 	switch {
 	case p.Action == metadata.PartitionOffline:
 		out.Survivor, out.Missing = api.NoBroker, "everything"
 	case p.Action == metadata.PartitionRecreated:
 		out.Missing = "everything"
-	case p.Behind:
-		out.Missing = tail + " (the survivor was behind)"
-	case p.Led:
-		out.Missing = "probably nothing (the survivor was the leader)"
 	default:
-		out.Missing = tail + ", if there were any"
+		t := s.Topic(p.TP.Topic)
+		out.Missing = known.verdict(p, t == nil || t.Kind != metadata.KindCoordinator)
 	}
 	if len(p.CorruptOn) > 0 {
 		out.Missing += fmt.Sprintf("; brokers %v have a corrupt copy", p.CorruptOn)
