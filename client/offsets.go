@@ -2,8 +2,10 @@ package client
 
 import (
 	"context"
+	"errors"
 
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
+	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // ListOffsets looks positions up: Earliest, Latest, AtTime; AtOffset is answered without asking, FromEnd with both
@@ -52,8 +54,32 @@ func (c *Client) listFromEnd(ctx context.Context, tp TopicPartition, p Position)
 	if err != nil {
 		return start, err
 	}
-	end.Offset = max(end.Offset-max(p.value, 0), start.Offset)
+	gaps, err := record.FindGaps(record.Offset(start.Offset), record.Offset(end.Offset),
+		func(from record.Offset) (record.Read, error) { return c.readBatch(ctx, tp, from) })
+	if err != nil && !errors.Is(err, CodeTopicNotAuthorized) { // listing offsets needs no permission to read
+		return ListedOffset{Offset: -1, LeaderEpoch: -1}, err
+	}
+	end.Offset = max(int64(gaps.Shift(record.Offset(end.Offset), -max(p.value, 0))), start.Offset)
 	return end, nil
+}
+
+// readBatch reads one batch from an offset on, without waiting for it.
+func (c *Client) readBatch(ctx context.Context, tp TopicPartition, from record.Offset) (record.Read, error) {
+	var out record.Read
+	err := c.callLeader(ctx, "Read", tp, func(ctx context.Context, cn *conn) error {
+		r, err := cn.log.Read(ctx,
+			&pb.ReadRequest{Topic: tp.Topic, Partition: tp.Partition, Offset: int64(from), MaxBytes: 1})
+		if err != nil {
+			return err
+		}
+		d := r.GetData()
+		out = record.Read{Next: record.Offset(d.GetNextOffset())}
+		if len(d.GetBatches()) > 0 {
+			out.Batches = [][]byte{d.Batches}
+		}
+		return nil
+	})
+	return out, err
 }
 
 // position resolves a Position to an offset to read from: one that always exists.

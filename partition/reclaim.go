@@ -74,7 +74,7 @@ func (r *Replica) SettledBytes(before record.Offset) (n int64) {
 		case to >= seg.NextOffset: // the whole file goes, with the records that were deleted earlier
 			n += seg.Bytes
 		default:
-			n += shareOf(seg, from, to)
+			n += shareOf(seg, from, to, r.Gaps())
 		}
 	}
 	return n

@@ -50,6 +50,7 @@ type Replica struct {
 	lease    readLease
 	traffic  traffic
 	keys     keyIndexing
+	gaps     atomic.Pointer[knownGaps]
 
 	transferStarted atomic.Pointer[time.Time]
 	hold            atomic.Pointer[<-chan struct{}] // see HoldCommands

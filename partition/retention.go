@@ -53,6 +53,9 @@ func (r *Replica) runUpkeep() {
 	r.contained(TaskRetention, r.applyRetention)()
 	r.considerKeyIndex()
 	r.keeper.work.wakeUp()
+	if r.IsLeader() {
+		r.findArchivedGaps(r.stopCtx)
+	}
 }
 
 func (r *Replica) applyRetention() {

@@ -103,14 +103,15 @@ func (r *Replica) firstRecord(
 }
 
 // Age is how long ago the record at an offset was written: the time since its leader appended it, whatever timestamp
-// its producer gave it. An offset before the log start stands for the log start. Age is 0 where nothing was written
-// yet, and negative if it is not known. Leader only.
+// its producer gave it. An offset before the log start stands for the log start, and one in the gap of a recovery for
+// the gap's end. Age is 0 where nothing was written yet, and negative if it is not known. Leader only.
 func (r *Replica) Age(offset record.Offset) (time.Duration, error) {
 	if err := r.serves(); err != nil {
 		return -1, err
 	}
 	start, end := r.Bounds()
-	if offset = max(offset, start); offset >= end {
+	offset = r.Gaps().Pass(max(offset, start))
+	if offset >= end {
 		return 0, nil
 	}
 	at, err := r.appendedAt(offset, end)

@@ -336,6 +336,8 @@ type PartitionDescription struct {
 	// Problem is why there is no leader; empty: there is one, or its election is not over. CreateTopic and
 	// CreatePartitions tell it.
 	Problem string
+	// Gaps are the offsets that recoveries have skipped. Count records with its method Distance.
+	Gaps record.Gaps `json:"-"`
 }
 
 // Cluster tells who is there and changes it.

@@ -11,7 +11,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
 	"github.com/flotilla-log/flotilla/broker/replicas"
-	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // Lags is how far the groups are behind that this broker coordinates: those that are furthest behind, if there are
@@ -76,7 +75,7 @@ func (g *Groups) fillLag(ctx context.Context, offsets []api.GroupOffset) {
 		// Offsets in the coordinators' topic count the records of a view, and the bounds count commands.
 		if s := bounds[o.TopicPartition]; s.Leads && o.Topic != coordinators.Topic {
 			o.LogStart, o.HighWatermark = s.LogStart, s.HighWatermark
-			o.Lag = record.Distance(max(o.Offset, s.LogStart), s.HighWatermark)
+			o.Lag = s.Gaps.Distance(max(o.Offset, s.LogStart), s.HighWatermark)
 		}
 	}
 	g.fillLagTime(ctx, offsets)

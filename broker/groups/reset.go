@@ -170,19 +170,11 @@ func (g *Groups) resetTo(
 			return 0, api.Errorf(api.CodeInvalidRequest, "group %q has no offset for %s/%d to shift from", req.Group, r.Topic,
 				r.Partition)
 		}
-		return shifted(r.From, req.Value), nil
+		return s.Gaps.Shift(r.From, req.Value), nil
 	case api.ResetTimestamp:
 		return g.offsetAt(ctx, r.TopicPartition, req.Value, s.HighWatermark)
 	}
 	return 0, api.Errorf(api.CodeInvalidRequest, "kind of reset %d is unknown", req.Kind)
-}
-
-// shifted adds without overflow; from is not negative.
-func shifted(from record.Offset, by int64) record.Offset {
-	if sum := int64(from) + by; by <= 0 || sum >= int64(from) {
-		return record.Offset(sum)
-	}
-	return record.Offset(1<<63 - 1)
 }
 
 // offsetAt asks the partition's leader for the first record at or after a time; the end if there is none.

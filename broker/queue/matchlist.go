@@ -47,10 +47,10 @@ func (l matchList) first(next record.Offset) record.Offset {
 }
 
 // possible counts the offsets from next on that may match, without the gaps of recoveries.
-func (l matchList) possible(next record.Offset) int64 {
+func (l matchList) possible(next record.Offset, gaps record.Gaps) int64 {
 	l = l.since(next)
-	unread := record.Distance(l.to, l.end)
-	if (l.end-l.to)%record.RecoveryGap > 0 { // from the offset of a lost record, Distance is too low
+	unread := gaps.Distance(l.to, l.end)
+	if (l.end-gaps.Pass(l.to))%record.RecoveryGap > 0 { // from within a gap that is not known, Distance is too low
 		unread = max(unread, 1)
 	}
 	return int64(len(l.offsets)) + unread

@@ -20,18 +20,26 @@ func (s *Service) Measure(ctx context.Context, name string) (Counts, error) {
 // Estimate calls visit with an upper bound of the backlog of each subscription that has begun. It ignores filters and
 // settings, so it is cheap for many subscriptions. visit must not block or call the Service.
 func (s *Service) Estimate(offsets record.Offsets, visit func(name string, backlog int64)) {
-	m := s.cfg.Machine
+	m, gaps := s.cfg.Machine, s.gaps()
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	for name, g := range m.groups {
 		if name == "" {
 			continue
 		}
-		unread := record.Distance(max(m.floor.next(g), offsets.LogStart), offsets.Stable)
+		unread := gaps.Distance(max(m.floor.next(g), offsets.LogStart), offsets.Stable)
 		backlog := unread + int64(g.openCount()) + g.waiting()
 		for i := range g.pages {
 			backlog += int64(g.pages[i].left)
 		}
 		visit(name, backlog)
 	}
+}
+
+// gaps returns the gaps that recoveries have left in the log, if the log can tell.
+func (s *Service) gaps() record.Gaps {
+	if log, ok := s.cfg.Records().(interface{ Gaps() record.Gaps }); ok {
+		return log.Gaps()
+	}
+	return record.Gaps{}
 }

@@ -387,7 +387,7 @@ func (s *Service) Count(ctx context.Context, name string) (c Counts, err error) 
 }
 
 func (s *Service) count(name string, start record.Offset, matches matchList, t *tally) (c Counts) {
-	settings := s.cfg.Settings(name)
+	settings, gaps := s.cfg.Settings(name), s.gaps()
 	s.cfg.Machine.view(name, func(g *group, now int64) {
 		next := max(g.next, start)
 		t.correct(&c, g, next, matches.end, now)
@@ -415,7 +415,7 @@ func (s *Service) count(name string, start record.Offset, matches matchList, t *
 				c.Later += p.left
 			}
 		}
-		c.Ready += int(matches.possible(next) + g.waiting())
+		c.Ready += int(matches.possible(next, gaps) + g.waiting())
 		if c.Oldest = max(g.oldest(), start); c.Oldest == next {
 			c.Oldest = matches.first(next)
 		}

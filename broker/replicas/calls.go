@@ -99,6 +99,7 @@ type Status struct {
 	Bytes         int64
 	Clean         record.Offset // it was compacted up to here
 	Indexing      bool          // its key index is not ready
+	Gaps          record.Gaps   // of recoveries; only a leader tells them
 }
 
 func statusFields(f *calls.Fields, s *Status) {
@@ -112,6 +113,9 @@ func statusFields(f *calls.Fields, s *Status) {
 	calls.Int(f, &s.Bytes)
 	calls.Int(f, &s.Clean)
 	calls.Bool(f, &s.Indexing)
+	gaps := s.Gaps.Known()
+	calls.List(f, &gaps, calls.Int[record.Offset])
+	copy(s.Gaps[:], gaps)
 }
 
 func (m *Manager) onStatus(_ context.Context, names []Name) ([]Status, error) {
@@ -131,10 +135,14 @@ func (h *Replica) Status() Status {
 		return Status{}
 	}
 	s, keys := r.Status(), r.KeyIndexStatus()
+	var gaps record.Gaps
+	if s.Ready {
+		gaps = r.Gaps()
+	}
 	return Status{
 		Open: s.Err == nil, Leads: s.Ready, Stopping: h.m.cfg.Stopping() || !h.m.cfg.Synced(), Full: r.StorageFull() != nil,
 		LastIndex: s.LastIndex, LogStart: s.LogStart, HighWatermark: s.HighWatermark, Bytes: s.Bytes, Clean: s.Clean,
-		Indexing: keys.Enabled && !keys.Ready,
+		Indexing: keys.Enabled && !keys.Ready, Gaps: gaps,
 	}
 }
 

@@ -444,7 +444,7 @@ func (ts *Topics) DescribeTopic(ctx context.Context, name string) (api.TopicDesc
 			SizeBytes: -1,
 		}
 		if s := statuses[i]; s.Leads {
-			pd.LogStart, pd.HighWatermark, pd.SizeBytes = s.LogStart, s.HighWatermark, s.Bytes
+			pd.LogStart, pd.HighWatermark, pd.SizeBytes, pd.Gaps = s.LogStart, s.HighWatermark, s.Bytes, s.Gaps
 		}
 		d.Partitions = append(d.Partitions, pd)
 	}

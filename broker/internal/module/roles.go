@@ -33,7 +33,8 @@ type KeyPlacer interface {
 type Cursors interface {
 	// EachCursor calls visit with the backlog and the first unacknowledged offset of each durable subscription in a
 	// partition. It reads only memory. Names lack the tenant's prefix, and visit must not block.
-	EachCursor(q *queue.Service, log record.Offsets, visit func(name string, backlog int64, first record.Offset))
+	EachCursor(q *queue.Service, log record.Offsets, gaps record.Gaps,
+		visit func(name string, backlog int64, first record.Offset))
 }
 
 // DeadLetterRouter is the module that routes dead letters by rules outside the metadata.

@@ -233,7 +233,7 @@ func (f *Found) QuotaBytes() int { return f.PassedBytes }
 
 // Stats describes a partition. Counters start at zero with each leader.
 type Stats struct {
-	Start, End    record.Offset
+	Start, End    record.Offset // Start lies in no gap of a recovery
 	Last          LastID
 	Compaction    CompactionStatus    `json:",omitzero"`
 	Subscriptions []SubscriptionStats // sorted by name

@@ -233,7 +233,11 @@ func (c *letterCounter) extentOf(ctx context.Context, topic string, isQueue bool
 		if err != nil {
 			return e, err
 		}
-		e.messages += record.Distance(first.Offset, end.Offset)
+		gaps, err := record.FindGaps(first.Offset, end.Offset, anywhere.ReadFunc(ctx, c.b, tp))
+		if err != nil {
+			return e, err
+		}
+		e.messages += gaps.Distance(first.Offset, end.Offset)
 		e.oldest += int64(first.Offset)
 	}
 	return e, nil

@@ -77,9 +77,11 @@ func planReset(ctx context.Context, b Broker, f form) (plan, error) {
 	}
 	p := plan{table: table{Heads: []string{"Partition", "Now", "Then", "Effect"}}, Command: command(words...)}
 	var skipped, repeated int64
+	gaps := gapFinder{}
 	for _, r := range resets {
+		skips := gaps.find(ctx, b, r.TopicPartition)
 		from, effect := strconv.FormatInt(int64(r.From), 10), "starts here"
-		switch moved := record.Distance(r.From, r.To) - record.Distance(r.To, r.From); {
+		switch moved := skips.Distance(r.From, r.To) - skips.Distance(r.To, r.From); {
 		case r.From < 0:
 			from = "–"
 		case moved > 0:
@@ -95,6 +97,21 @@ func planReset(ctx context.Context, b Broker, f form) (plan, error) {
 	p.Text = fmt.Sprintf("Group %s skips %s and reads %s again.", f["group"], plural(skipped, "record"),
 		countOf(repeated))
 	return p, nil
+}
+
+// gapFinder has the partitions of the topics that were described.
+type gapFinder map[string][]api.PartitionDescription
+
+// find returns the gaps that recoveries have left in a partition, as far as its leader tells them.
+func (f gapFinder) find(ctx context.Context, b Broker, tp api.TopicPartition) record.Gaps {
+	if _, known := f[tp.Topic]; !known {
+		d, _ := b.DescribeTopic(ctx, tp.Topic) // after an error, only a count from within a gap is wrong
+		f[tp.Topic] = d.Partitions
+	}
+	if partitions := f[tp.Topic]; int(tp.Partition) < len(partitions) {
+		return partitions[tp.Partition].Gaps
+	}
+	return record.Gaps{}
 }
 
 func runReset(ctx context.Context, b Broker, f form) (string, error) {

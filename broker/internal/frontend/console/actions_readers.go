@@ -8,7 +8,6 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/readers"
-	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 var (
@@ -116,17 +115,19 @@ func planResetReader(ctx context.Context, b Broker, f form) (plan, error) {
 	p := plan{table: table{Heads: []string{"Partition", "Now", "Then", "Effect"}},
 		Command: readerCommand(req, "--to", to, "--execute")}
 	var skipped, repeated int64
+	gaps := gapFinder{}
 	for _, m := range altered.Moves {
+		skips := gaps.find(ctx, b, api.TopicPartition{Topic: req.Topic, Partition: m.Partition})
 		from, effect := strconv.FormatInt(int64(m.From), 10), "stays"
 		switch {
 		case m.From < 0:
 			from, effect = "–", "starts here"
 		case m.To > m.From:
-			skipped += record.Distance(m.From, m.To)
-			effect = "skips " + countOf(record.Distance(m.From, m.To))
+			skipped += skips.Distance(m.From, m.To)
+			effect = "skips " + countOf(skips.Distance(m.From, m.To))
 		case m.To < m.From:
-			repeated += record.Distance(m.To, m.From)
-			effect = "gets " + countOf(record.Distance(m.To, m.From)) + " again"
+			repeated += skips.Distance(m.To, m.From)
+			effect = "gets " + countOf(skips.Distance(m.To, m.From)) + " again"
 		}
 		p.row(strconv.Itoa(int(m.Partition)), from, strconv.FormatInt(int64(m.To), 10), effect)
 	}

@@ -17,6 +17,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
 	"github.com/flotilla-log/flotilla/broker/properties"
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/proto/record/keyhash"
@@ -279,9 +280,13 @@ func parseTime(s string) (int64, error) {
 // backwards reads ever larger pieces from the end until there are enough matches.
 func (s *scan) backwards(ctx context.Context, start record.Offset) error {
 	s.newest = true
+	gaps, err := record.FindGaps(start, s.end, anywhere.ReadFunc(ctx, s.broker, s.tp))
+	if err != nil {
+		return err
+	}
 	var found []recordRow
 	for to, step := s.end, record.Offset(recordsShown); to > start && len(found) < recordsShown && !s.cut; step *= 4 {
-		from := max(start, to-step)
+		from := max(start, gaps.Shift(to, -int64(step)))
 		s.rows = nil
 		if err := s.forwards(ctx, from, to); err != nil {
 			return err

@@ -141,7 +141,7 @@ func addUp(partitions []api.PartitionDescription) (records, size int64, leaderle
 			records, size = -1, -1
 			continue
 		}
-		records += record.Distance(p.LogStart, p.HighWatermark)
+		records += p.Gaps.Distance(p.LogStart, p.HighWatermark)
 		size += p.SizeBytes
 	}
 	return records, size, leaderless
@@ -226,7 +226,7 @@ func (q *request) left(ctx context.Context, d *api.TopicDescription) string {
 	defer cancel()
 	first := int64(math.MaxInt64)
 	for _, p := range d.Partitions {
-		if p.HighWatermark <= p.LogStart {
+		if p.HighWatermark <= p.Gaps.Pass(p.LogStart) {
 			continue
 		}
 		ms, ok := q.oldest.find(ctx, q.broker, d.Name, firstRecord{d.ID, p.Partition, p.LogStart})

@@ -224,7 +224,7 @@ func internalStats(q *request, t *admin.Topic, s pulsar.Stats) (any, error) {
 			"readPosition": position(t, sub.ReadPosition), "totalNonContiguousDeletedMessagesRange": sub.AckedRanges}
 	}
 	entries := record.Distance(s.Start, s.End)
-	return object{"entriesAddedCounter": s.End, "numberOfEntries": entries, "totalSize": size,
+	return object{"entriesAddedCounter": record.Distance(0, s.End), "numberOfEntries": entries, "totalSize": size,
 		"lastConfirmedEntry": position(t, s.Last.Entry), "cursors": cursors,
 		"ledgers": []object{{"ledgerId": t.Ledger, "entries": entries, "size": size}}}, err
 }

@@ -101,6 +101,9 @@ func (s *sample) add(read record.Read, at record.Offset) error {
 		if err != nil || h.BaseOffset >= before || left == 0 || s.decoded >= sampleBytes {
 			return err
 		}
+		if h.Count == 0 { // its offsets would make the next stride far too long
+			continue
+		}
 		s.before = min(s.before, h.BaseOffset)
 		s.stored, s.offsets = s.stored+int64(len(b)), s.offsets+int64(h.Next()-h.BaseOffset)
 		// A large batch is thinned by hash, because a fixed step could fall in step with the producer's keys.

@@ -4,7 +4,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/rate"
-	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // trends follow the counts that a home has reported. The home's mutex guards them.
@@ -42,7 +41,7 @@ func (h *home) measure(counts mq.Counts) mq.QueueStatistics {
 		s.ReadyBytes, s.UnacknowledgedBytes = h.volatile.BodyBytes()
 	} else if counts.Ready+counts.Locked > 0 {
 		start, end := h.replica.Bounds()
-		average := h.replica.RetainedBytes() / max(record.Distance(start, end), 1)
+		average := h.replica.RetainedBytes() / max(h.replica.Gaps().Distance(start, end), 1)
 		s.ReadyBytes, s.UnacknowledgedBytes = counts.Ready*average, counts.Locked*average
 	}
 	return s

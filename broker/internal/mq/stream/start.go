@@ -7,6 +7,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -89,20 +90,17 @@ func (s *Service) lastBatch(ctx context.Context, tp api.TopicPartition, end reco
 	if !g.Enter(ctx, 0) {
 		return 0, s.route.Error(ctx.Err(), nil)
 	}
+	read := anywhere.ReadFunc(ctx, s.cfg.Log, tp)
+	gaps, err := record.FindGaps(first, end, read)
+	if err != nil {
+		return 0, err
+	}
 	for range markersMax + 1 {
-		if end <= first {
-			break
+		h, found, err := gaps.LastBatch(first, end, read)
+		if !found {
+			return end, err
 		}
-		read, err := s.cfg.Log.FetchAnywhere(ctx,
-			api.FetchAnywhereRequest{TopicPartition: tp, Offset: end - 1, MaxBytes: 1, Isolation: record.ReadCommitted})
-		if err != nil || len(read.Batches) == 0 {
-			return end - 1, err
-		}
-		h, err := record.ParseHeader(read.Batches[0])
-		if err != nil {
-			return 0, err
-		}
-		end = min(h.BaseOffset, end-1)
+		end = h.BaseOffset
 		if !h.Attributes.IsControl() {
 			break
 		}

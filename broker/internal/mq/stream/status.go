@@ -120,7 +120,11 @@ func (s *Service) count(ctx context.Context, status *mq.QueueStatus) error {
 				return err
 			}
 			end, err := s.offset(ctx, tp, api.PositionLatest)
-			counts[p] = record.Offset(record.Distance(first, end))
+			var gaps record.Gaps
+			if end >= record.RecoveryGap {
+				gaps = s.route.Statuses(ctx, t.Partitions[p:p+1])[0].Gaps
+			}
+			counts[p] = record.Offset(gaps.Distance(first, end))
 			return err
 		})
 	}

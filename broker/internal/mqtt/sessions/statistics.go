@@ -14,7 +14,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/statistics"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
-	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // This file collects the figures below mqtt.SystemPrefix. A broker asks other brokers for a tenant's figures only while
@@ -164,7 +163,7 @@ func (sp *space) store(ctx context.Context) *statistics.Store {
 		if !status.Leads {
 			return nil
 		}
-		store.Messages += record.Distance(status.LogStart, status.HighWatermark)
+		store.Messages += status.Gaps.Distance(status.LogStart, status.HighWatermark)
 		store.Bytes += status.Bytes
 	}
 	return store

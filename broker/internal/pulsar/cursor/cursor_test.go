@@ -27,7 +27,7 @@ func TestSetMatchesABitmap(t *testing.T) {
 					model[o], missing = true, missing+1
 				}
 			}
-			counted, touches, before := set.CountMissing(r), set.Touches(r), len(set)
+			counted, touches, before := set.CountMissing(r, record.Gaps{}), set.Touches(r), len(set)
 			if set.Add(r); counted != missing || r.From < r.To && touches != (len(set) <= before) {
 				t.Fatalf("seed %d: adding %v gave %v: %d missing, touches %t", seed, r, set, counted, touches)
 			}

@@ -203,10 +203,13 @@ func (m *Machine) Cursors() map[string]Cursor {
 
 // EachBacklog calls visit with the number of offsets between start and end that each cursor has not acknowledged, and
 // with the first of them. visit must not call the machine.
-func (m *Machine) EachBacklog(start, end record.Offset, visit func(name string, backlog int64, first record.Offset)) {
+func (m *Machine) EachBacklog(
+	start, end record.Offset, skipped record.Gaps, visit func(name string, backlog int64, first record.Offset),
+) {
 	m.Peek(func(s *state) {
 		for name, c := range s.cursors {
-			visit(name, c.Acked.CountMissing(Range{From: start, To: end})+c.Pages.From(start).Count(), max(c.First(), start))
+			missing := c.Acked.CountMissing(Range{From: start, To: end}, skipped)
+			visit(name, missing+c.Pages.From(start).Count(), max(c.First(), start))
 		}
 	})
 }

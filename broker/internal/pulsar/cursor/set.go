@@ -108,10 +108,10 @@ func (s Set) Gaps(r Range) iter.Seq[Range] {
 	}
 }
 
-// CountMissing counts the offsets of r that are not in the set.
-func (s Set) CountMissing(r Range) (n int64) {
+// CountMissing counts the offsets of r that are not in the set, without those that recoveries have skipped.
+func (s Set) CountMissing(r Range, skipped record.Gaps) (n int64) {
 	for gap := range s.Gaps(r) {
-		n += record.Distance(gap.From, gap.To)
+		n += skipped.Distance(gap.From, gap.To)
 	}
 	return n
 }

@@ -33,7 +33,7 @@ func (s *subscription) acknowledge(r cursor.Range) bool {
 	if crowded && r.From > 0 && !s.acked.Touches(r) {
 		return false
 	}
-	s.newlyAcked += s.acked.CountMissing(r)
+	s.newlyAcked += s.acked.CountMissing(r, s.leader.gapsBefore(r.To))
 	s.acked.Add(r)
 	s.recharge()
 	s.save(r)
@@ -102,7 +102,7 @@ func (s *subscription) unacknowledged(e *pulsar.Entry) (messages int64, ackSet [
 	}
 	r := cursor.Range{From: e.ID, To: e.End()}
 	settled := s.settled(r)
-	messages = settled.CountMissing(r)
+	messages = settled.CountMissing(r, record.Gaps{}) // an entry spans no gap
 	if messages == int64(e.Size) {
 		return messages, nil
 	}

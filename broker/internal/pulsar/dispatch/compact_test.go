@@ -50,7 +50,7 @@ func TestGaugeIsBoundedAndExactAtItsPoints(t *testing.T) {
 		g.add(gaugePoint{record.Offset(10 * i), 1000 * i}, 1)
 	}
 	end := g[len(g)-1].offset
-	size, start := g.bytesFrom(end-25), g.startOfLast(2500)
+	size, start := g.bytesFrom(end-25), g.startOfLast(2500, record.Gaps{})
 	if len(g) > gaugePointsMax || size != 2500 || start != end-25 {
 		t.Fatalf("%d points; the last 25 offsets have %d bytes, and the last 2500 bytes %d offsets", len(g), size, end-start)
 	}

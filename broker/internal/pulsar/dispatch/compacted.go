@@ -83,7 +83,10 @@ func (c *consumer) lastID(ctx context.Context) (pulsar.LastID, error) {
 				return pulsar.LastID{Entry: e.ID, Index: e.Opaque() - 1}, nil
 			}
 		}
-		at = w.from - 1
+		at, err = l.offsetBefore(ctx, w)
+		if err != nil {
+			return pulsar.LastID{}, err
+		}
 	}
 	return pulsar.LastID{Entry: -1, Index: -1}, nil
 }

@@ -41,6 +41,7 @@ func (l *leader) measure(ctx context.Context, m *meter, from record.Offset, limi
 	if err := l.follow(ctx, m, limit/gaugeResolution); err != nil {
 		return 0, err
 	}
+	from = l.log.Gaps().Pass(from)
 	if first := m.gauge[0]; from < first.offset {
 		size, err := l.estimate(ctx, from, first.offset)
 		if err != nil {
@@ -104,9 +105,10 @@ func (l *leader) estimate(ctx context.Context, from, to record.Offset) (int64, e
 	if err != nil || reached >= to {
 		return sampled, err
 	}
-	rest, offsets := record.Distance(reached, to), l.log.Offsets()
-	return sampled + min(scale(sampled, rest, record.Distance(from, reached)),
-		scale(l.log.RetainedBytes(), rest, record.Distance(offsets.LogStart, offsets.HighWatermark))), nil
+	gaps, offsets := l.log.Gaps(), l.log.Offsets()
+	rest := gaps.Distance(reached, to)
+	return sampled + min(scale(sampled, rest, gaps.Distance(from, reached)),
+		scale(l.log.RetainedBytes(), rest, gaps.Distance(offsets.LogStart, offsets.HighWatermark))), nil
 }
 
 func scale(n, part, whole int64) int64 {
@@ -138,13 +140,13 @@ func (g gauge) bytesFrom(o record.Offset) int64 {
 
 // startOfLast returns the offset from which on the log has about so many bytes, or the first point. Like Pulsar,
 // it rounds toward more messages.
-func (g gauge) startOfLast(bytes int64) record.Offset {
+func (g gauge) startOfLast(bytes int64, gaps record.Gaps) record.Offset {
 	target := g[len(g)-1].bytes - bytes
 	i := sort.Search(len(g), func(i int) bool { return g[i].bytes >= target })
 	if i == 0 {
 		return g[0].offset
 	}
 	before, after := g[i-1], g[i]
-	count := record.Distance(before.offset, after.offset)
-	return after.offset - record.Offset(count-scale(count, target-before.bytes, after.bytes-before.bytes))
+	count := gaps.Distance(before.offset, after.offset)
+	return gaps.Shift(after.offset, scale(count, target-before.bytes, after.bytes-before.bytes)-count)
 }

@@ -216,8 +216,10 @@ func (s *subscription) expire(ctx context.Context, end record.Offset) error {
 func (s *subscription) after(ctx context.Context, r cursor.Range, count int64) (record.Offset, error) {
 	var c cursor.Cursor
 	s.locked(func() { c = cursor.Cursor{Acked: slices.Clone(s.acked), Pages: slices.Clone(s.pages.From(r.From))} })
+	skipped := s.leader.log.Gaps()
 	for _, p := range c.Pages {
-		if n := c.Acked.CountMissing(cursor.Range{From: r.From, To: p.To}) + p.Count; n < count && r.From <= p.From {
+		n := c.Acked.CountMissing(cursor.Range{From: r.From, To: p.To}, skipped) + p.Count
+		if n < count && r.From <= p.From {
 			r.From, count = p.To, count-n
 			continue
 		}
@@ -230,17 +232,17 @@ func (s *subscription) after(ctx context.Context, r cursor.Range, count int64) (
 				c.Acked.Replace(it.Range, nil)
 			}
 		}
-		if c.Acked.CountMissing(cursor.Range{From: r.From, To: p.To}) >= count {
+		if c.Acked.CountMissing(cursor.Range{From: r.From, To: p.To}, skipped) >= count {
 			break
 		}
 	}
 	at := r.From
 	for gap := range c.Acked.Gaps(r) {
-		n := min(count, int64(gap.To-gap.From))
-		if n == 0 {
+		if count == 0 {
 			break
 		}
-		at, count = gap.From+record.Offset(n), count-n
+		n := min(count, skipped.Distance(gap.From, gap.To))
+		at, count = skipped.Shift(gap.From, n), count-n
 	}
 	return at, nil
 }

@@ -174,7 +174,7 @@ func (l *leader) evictBySize(ctx context.Context, p pulsar.Policies) error {
 		return err
 	}
 	l.warnOfQuota(q.Action)
-	end := l.policy.backlog.startOfLast(int64(evictedTo * float64(q.Limit)))
+	end := l.policy.backlog.startOfLast(int64(evictedTo*float64(q.Limit)), l.log.Gaps())
 	return l.expireBefore(ctx, min(end, l.log.Offsets().Stable))
 }
 
@@ -218,7 +218,7 @@ func (l *leader) backlogsBefore(end record.Offset) (messages int64) {
 		if s.subjectToPolicies() {
 			s.locked(func() {
 				paged := s.pages.From(start).Count() - s.pages.From(end).Count()
-				messages += s.acked.CountMissing(cursor.Range{From: start, To: end}) + paged
+				messages += s.acked.CountMissing(cursor.Range{From: start, To: end}, l.log.Gaps()) + paged
 			})
 		}
 	}

@@ -156,7 +156,32 @@ func (l *leader) lastID(ctx context.Context) (pulsar.LastID, error) {
 			}
 			break
 		}
-		at = w.from - 1
+		at, err = l.offsetBefore(ctx, w)
+		if err != nil {
+			return last, err
+		}
 	}
 	return last, nil
+}
+
+// offsetBefore returns the last offset before a window that may have a message, or -1.
+func (l *leader) offsetBefore(ctx context.Context, w *window) (record.Offset, error) {
+	h, found, err := l.log.Gaps().LastBatch(w.logStart, w.from, func(from record.Offset) (record.Read, error) {
+		start, _ := l.log.Bounds() // retention may have moved it
+		res, err := l.log.Read(ctx, partition.ReadRequest{Offset: max(from, start), MaxBytes: 1})
+		return res.Read, err
+	})
+	if !found {
+		return -1, l.coded(err)
+	}
+	return min(h.Next(), w.from) - 1, nil
+}
+
+// gapsBefore returns the gaps of recoveries that can end by an offset. It spares acknowledgements the log's lock in a
+// partition that was never recovered.
+func (l *leader) gapsBefore(o record.Offset) record.Gaps {
+	if o < record.RecoveryGap {
+		return record.Gaps{}
+	}
+	return l.log.Gaps()
 }

@@ -21,7 +21,8 @@ func (l *leader) describe(ctx context.Context, _ struct{}) (pulsar.Stats, error)
 		return pulsar.Stats{}, err
 	}
 	offsets := l.log.Offsets()
-	out := pulsar.Stats{Start: offsets.LogStart, End: offsets.Stable, Last: last, Producers: l.listProducers()}
+	start := min(l.log.Gaps().Pass(offsets.LogStart), offsets.Stable)
+	out := pulsar.Stats{Start: start, End: offsets.Stable, Last: last, Producers: l.listProducers()}
 	out.Compaction = l.compactionStatus()
 	if h, err := l.service.route.LedHereNow(l.tp); err == nil {
 		out.Inflow = h.Inflow()
@@ -74,9 +75,10 @@ func (c *consumer) Stats() (stats pulsar.SubscriptionStats) {
 
 func (s *subscription) stats(offsets record.Offsets, consumers ...*consumer) pulsar.SubscriptionStats {
 	paged := s.pages.From(offsets.LogStart).Count()
+	retained := cursor.Range{From: offsets.LogStart, To: offsets.Stable}
 	out := pulsar.SubscriptionStats{Name: s.name, Type: s.kind, Durable: s.durable, Rates: s.meter.Read(),
 		MarkDelete: s.firstUnacknowledged() - 1, ReadPosition: s.acked.Missing(s.next), AckedRanges: len(s.acked),
-		Backlog: s.acked.CountMissing(cursor.Range{From: offsets.LogStart, To: offsets.Stable}) + paged,
+		Backlog: s.acked.CountMissing(retained, s.leader.gapsBefore(retained.To)) + paged,
 		Delayed: int64(s.delayed.Len()) + paged, Untyped: !s.typed}
 	out.Counters = withTotals(s.counters, out.Rates)
 	out.FirstUnacknowledged = max(out.MarkDelete+1, offsets.LogStart)
@@ -130,7 +132,7 @@ func (c *consumer) countPending(t cursor.Transaction, claimed cursor.Set) {
 	earlier := c.sub.pending.open[t].Acked
 	for _, r := range claimed {
 		for gap := range c.sub.acked.Gaps(r) {
-			added += earlier.CountMissing(gap)
+			added += earlier.CountMissing(gap, c.sub.leader.gapsBefore(gap.To))
 		}
 	}
 	c.count(rate.Acknowledged, added)
@@ -145,5 +147,5 @@ func (s *subscription) countExpired(end record.Offset) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	paged := s.pages.From(start).Count() - s.pages.From(max(start, end)).Count()
-	s.meter.Add(rate.Expired, int(s.acked.CountMissing(cursor.Range{From: start, To: end})+paged))
+	s.meter.Add(rate.Expired, int(s.acked.CountMissing(cursor.Range{From: start, To: end}, s.leader.log.Gaps())+paged))
 }

@@ -111,7 +111,7 @@ func positionOf(to api.Position, offset record.Offset) pulsar.Position {
 
 // EachCursor implements module.Cursors.
 func (*Module) EachCursor(
-	q *queue.Service, log record.Offsets, visit func(name string, backlog int64, first record.Offset),
+	q *queue.Service, log record.Offsets, gaps record.Gaps, visit func(name string, backlog int64, first record.Offset),
 ) {
-	dispatch.CursorsOf(q).EachBacklog(log.LogStart, log.Stable, visit)
+	dispatch.CursorsOf(q).EachBacklog(log.LogStart, log.Stable, gaps, visit)
 }

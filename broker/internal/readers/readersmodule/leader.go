@@ -81,7 +81,7 @@ func (s *survey) estimateHere(ctx context.Context, sh *share, q *question) (_ ma
 			}
 		})
 		if q.Cursors {
-			s.cursors.EachCursor(p.queue, offsets, func(name string, backlog int64, _ record.Offset) {
+			s.cursors.EachCursor(p.queue, offsets, p.log.Gaps(), func(name string, backlog int64, _ record.Offset) {
 				backlogs[ref{t.Name, name, true}] += backlog
 			})
 		}
@@ -125,7 +125,7 @@ func (r ref) selected(s *metadata.State, f readers.Filter) bool {
 func recordsIn(partitions []led) (n int64) {
 	for _, p := range partitions {
 		offsets := p.log.Offsets()
-		n += record.Distance(offsets.LogStart, offsets.Stable)
+		n += p.log.Gaps().Distance(offsets.LogStart, offsets.Stable)
 	}
 	return n
 }
@@ -191,7 +191,8 @@ func (s *survey) measureIn(ctx context.Context, p led, sums []measure, q *questi
 
 func (s *survey) countCursors(p led) map[string]queue.Counts {
 	counts := map[string]queue.Counts{}
-	s.cursors.EachCursor(p.queue, p.log.Offsets(), func(name string, backlog int64, first record.Offset) {
+	offsets, gaps := p.log.Offsets(), p.log.Gaps()
+	s.cursors.EachCursor(p.queue, offsets, gaps, func(name string, backlog int64, first record.Offset) {
 		counts[name] = queue.Counts{Ready: int(backlog), Oldest: first}
 	})
 	return counts

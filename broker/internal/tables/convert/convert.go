@@ -212,7 +212,7 @@ func (c *call) turn(ctx context.Context, p *cursor) error {
 	if p.log == nil {
 		offsets := c.open(ctx, p)
 		if !p.ended && p.To.Next < offsets.LogStart {
-			p.Missed, p.MissedTo = record.Distance(p.To.Next, offsets.LogStart), offsets.LogStart
+			p.Missed, p.MissedTo = c.countMissed(ctx, p, offsets), offsets.LogStart
 			p.To.Next = offsets.LogStart
 		}
 	}

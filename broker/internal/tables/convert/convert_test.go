@@ -210,6 +210,19 @@ func TestDeletedRecordsAreCounted(t *testing.T) {
 	l.expect(convert.Position{Next: end + 1, Last: at.Last}, end+3, fmt.Sprintf("0/%d a=5", end+1))
 }
 
+func TestDeletionIntoAGapMissesOnlyRecords(t *testing.T) {
+	log := &converttest.Log{}
+	log.Produce(0, "a=0")
+	l := newLeader(t, log)
+	at := l.expect(start, 1, "0/0 a=0").To
+	log.Produce(0, "a=1")
+	log.Jump()
+	log.Trim(record.RecoveryGap / 2)
+	if r := l.expect(at, log.Bounds().HighWatermark); r.Missed != 1 {
+		t.Errorf("got %+v", r)
+	}
+}
+
 // corrupt returns a batch of three records that has the right CRC, and of which only the first parses.
 func corrupt() []byte {
 	batch := converttest.Batch(0, record.None, []byte("a=0"), []byte("a=1"), []byte("a=2"))

@@ -51,6 +51,13 @@ func (c *call) fetch(ctx context.Context, p *cursor, from record.Offset, maxByte
 	return p.log.Read(ctx, from, maxBytes)
 }
 
+// countMissed counts the offsets from a partition's position to its log start, which may lie in the gap of a recovery.
+func (c *call) countMissed(ctx context.Context, p *cursor, offsets record.Offsets) int64 {
+	read := func(from record.Offset) (record.Read, error) { return c.fetch(ctx, p, from, 1) }
+	gaps, _ := record.FindGaps(offsets.LogStart, offsets.Stable, read) // the conversion reports an error that lasts
+	return gaps.Distance(p.To.Next, offsets.LogStart)
+}
+
 // chunk is the result of one read. It is valid until release.
 type chunk struct {
 	record.Read

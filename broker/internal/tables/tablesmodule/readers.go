@@ -48,7 +48,7 @@ func (v *view) positions(statuses []replicas.Status) (_ map[int32]record.Offset,
 	for i, s := range statuses {
 		if s.Leads {
 			positions[int32(i)] = max(v.next(i), s.LogStart)
-			lag += record.Distance(positions[int32(i)], s.HighWatermark)
+			lag += s.Gaps.Distance(positions[int32(i)], s.HighWatermark)
 		}
 	}
 	if len(positions) < len(statuses) {
