@@ -27,6 +27,7 @@ type site struct {
 	certDir, objectDir string
 	brokerDirs         []string
 	adminDir           string
+	metrics            bool // brokers serve their metrics and the console
 }
 
 func newSite(t *testing.T) *site {
@@ -55,7 +56,7 @@ type cluster struct {
 func (s *site) start(program string, flags ...string) *cluster {
 	t := s.t
 	brokers, err := procs.NewCluster(procs.Config{
-		Binary: program, Brokers: replicas + 1, Expect: replicas, Kafka: true, Listeners: listeners,
+		Binary: program, Brokers: replicas + 1, Expect: replicas, Kafka: true, Metrics: s.metrics, Listeners: listeners,
 		Extra: append(flags, "--offsets-partitions=1", "--auto-create-topics=false", "--shutdown-timeout=1m",
 			"--object-store=file://"+s.objectDir),
 		Wrap: func(i int, argv []string) []string {

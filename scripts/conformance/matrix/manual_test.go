@@ -116,6 +116,8 @@ func manual() string {
 		p.paragraph(op.description)
 		p.exceptions(op)
 	}
+	p.WriteString("\n## The gap after a recovery\n")
+	p.paragraph(gapDescription)
 	return p.String()
 }
 

@@ -140,8 +140,9 @@ func pubsubReader(s *session) (readFunc, error) {
 	if err != nil {
 		return nil, err
 	}
-	sub, err := c.subscriptions.CreateSubscription(s.ctx,
-		&pb.Subscription{Name: pubsubProject + "/subscriptions/for-pubsub", Topic: c.topic, AckDeadlineSeconds: 600})
+	sub := &pb.Subscription{Name: pubsubProject + "/subscriptions/for-pubsub", Topic: c.topic, AckDeadlineSeconds: 600}
+	_, err = c.subscriptions.CreateSubscription(s.ctx, sub)
+	err = unless("AlreadyExists", err)
 	return func() (list []message, _ error) {
 		out, err := c.subscriptions.Pull(s.ctx, &pb.PullRequest{Subscription: sub.Name, MaxMessages: 100})
 		for _, r := range out.GetReceivedMessages() {
