@@ -29,7 +29,25 @@ type AppendRequest struct {
 	// User is whom the batch's producer ID counts for. The empty name is the broker's own, and is never refused with
 	// ErrTooManyProducers.
 	User string
+	// Sequencing says how an idempotent producer's sequence number is checked.
+	Sequencing Sequencing
 }
+
+// Sequencing is what the caller knows about a batch's place in the sequence of its producer.
+type Sequencing uint8
+
+const (
+	// SequenceFromZero is for a producer that starts again from 0 after an UnknownProducerError.
+	SequenceFromZero Sequencing = iota
+	// SequenceFirstAttempt is SequenceFromZero for a batch that no earlier attempt may have stored. It is never answered
+	// as a duplicate. If another writer has used its numbers, it is refused with ErrProducerFenced.
+	SequenceFirstAttempt
+	// SequenceResumes lets a producer continue at any sequence number where the partition has lost track of it. The
+	// caller must know of no earlier batch that the producer may still send.
+	SequenceResumes
+	// SequenceFollows is for the other batches of a producer that uses SequenceResumes.
+	SequenceFollows
+)
 
 // AppendResult says where a batch went.
 type AppendResult struct {

@@ -55,7 +55,7 @@ func (r *Replica) append(ctx context.Context, req AppendRequest, done func(Appen
 	rejected := r.finishCheck(ctx, req.Check, batch)
 	sub := submission{
 		data: batch, batch: true, header: header, expected: req.Expected, ticket: req.Ticket, keys: keys,
-		full: rejected, wanted: settings.Role, epoch: req.ShardEpoch, user: req.User,
+		full: rejected, wanted: settings.Role, epoch: req.ShardEpoch, user: req.User, sequencing: req.Sequencing,
 	}
 	submit := func(sub submission) error { return r.submitBatch(ctx, settings, sub, done) }
 	if req.IfKey != nil {

@@ -31,16 +31,17 @@ func (b remembered) lastSequence() int32 { return record.AddSequence(b.sequence,
 
 // producer is what is known of one producer ID.
 type producer struct {
-	id      int64
-	epoch   int16
-	n       int8                          // 0 after a marker that began the epoch
-	heard   uptime                        // not replicated, and guarded by sequencer.mu; see sequencer.noteHeard
-	batches [rememberedBatches]remembered // the newest n, oldest first
-	seen    int64                         // writing clock (ns) at the newest batch
-	open    *openTransaction              // nil: none
-	newer   *producer                     // in one of the lists of producerTable
-	older   *producer
-	owner   *producerOwner // not replicated; nil: it has not written while this replica led
+	id       int64
+	epoch    int16
+	n        int8                          // 0 after a marker that began the epoch
+	complete bool                          // as in producerView; not in checkpoints, and unused by apply
+	heard    uptime                        // not replicated, and guarded by sequencer.mu; see sequencer.noteHeard
+	batches  [rememberedBatches]remembered // the newest n, oldest first
+	seen     int64                         // writing clock (ns) at the newest batch
+	open     *openTransaction              // nil: none
+	newer    *producer                     // in one of the lists of producerTable
+	older    *producer
+	owner    *producerOwner // not replicated; nil: it has not written while this replica led
 }
 
 // openTransaction is a transaction whose marker was not applied yet.
@@ -54,13 +55,19 @@ func (p *producer) view() producerView {
 	if p == nil {
 		return producerView{}
 	}
-	v := producerView{known: true, owned: p.owner != nil, epoch: p.epoch}
-	if p.n > 0 {
-		v.wrote, v.next = true, record.AddSequence(p.last().lastSequence(), 1)
-	}
+	v := p.sequenceView()
 	if p.open != nil {
 		open := p.open.Transaction
 		v.open = &open
+	}
+	return v
+}
+
+// sequenceView is view without the open transaction.
+func (p *producer) sequenceView() producerView {
+	v := producerView{known: true, owned: p.owner != nil, epoch: p.epoch, complete: p.complete}
+	if p.n > 0 {
+		v.wrote, v.next = true, record.AddSequence(p.last().lastSequence(), 1)
 	}
 	return v
 }
@@ -107,6 +114,7 @@ func (t *producerTable) len() int { return len(t.byID) }
 // if the batch begins a transaction.
 func (t *producerTable) record(h record.Header, begins *openTransaction, clock int64) {
 	p := t.take(h.ProducerID)
+	p.complete = p.sequenceView().completeWith(h)
 	if p.epoch != h.ProducerEpoch {
 		p.epoch, p.n = h.ProducerEpoch, 0
 	}

@@ -81,6 +81,7 @@ type sequencer struct {
 	spare      *pipeline           // an empty one, for the next producer; may be nil
 	expiry     *proposal           // the expireProducersCommand in flight; nil: none
 	tickets    tickets
+	contested  producerEpoch // see checkFirstAttempt
 	keyWatches keyWatches
 	role       Role   // as applied; phaseReady only
 	shardEpoch uint64 // likewise
@@ -170,6 +171,8 @@ type submission struct {
 	watch    *keyWatch // of a conditional append
 	// enter replaces sequencer.enter, for mirrored batches and changes of role.
 	enter func(*sequencer, submission) error
+
+	sequencing Sequencing
 }
 
 // submit enters a proposal, waiting while the leader is not ready. The error is definite, and then reply is not called.
@@ -260,7 +263,11 @@ func (s *sequencer) enterBatch(sub submission) error {
 	var view producerView
 	var begins *raftlog.Transaction
 	var extensions []byte
-	if sub.header.Idempotent() && s.answerDuplicate(sub) {
+	if sub.header.Idempotent() && sub.sequencing == SequenceFirstAttempt {
+		if err := s.checkFirstAttempt(sub.header); err != nil {
+			return fmt.Errorf("%s: %w", s.name, err)
+		}
+	} else if sub.header.Idempotent() && s.answerDuplicate(sub) {
 		return nil
 	}
 	if err := s.checkShardEpoch(sub.epoch); err != nil {
@@ -271,7 +278,7 @@ func (s *sequencer) enterBatch(sub submission) error {
 	}
 	if sub.header.Idempotent() {
 		view = s.viewProducer(sub.header.ProducerID)
-		if err := s.checkSequence(view, sub.header); err != nil {
+		if err := s.checkSequence(view, sub.header, sub.sequencing); err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)
 		}
 		var err error

@@ -8,14 +8,11 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
-	"github.com/flotilla-log/flotilla/proto/record/recordtest"
 )
 
 // TestKafkaCopies has two members of a group copy a topic into another with franz-go's transactional session, abort
@@ -156,45 +153,6 @@ func judgeCopy(ctx context.Context, t *testing.T, c *brokertest.Cluster, out str
 			}
 			last[string(r.Key)] = i
 		})
-	}
-}
-
-// TestKafkaProducerThatIsNotKnown: a producer that goes on in a partition which has forgotten it, or was made anew, is
-// told so. librdkafka would end for good on OUT_OF_ORDER_SEQUENCE_NUMBER. That is right only behind a refused batch.
-func TestKafkaProducerThatIsNotKnown(t *testing.T) {
-	t.Parallel()
-	c := brokertest.Start(t, brokertest.Options{Brokers: 1})
-	c.CreateTopic("t", 1, 1)
-	ctx, cancel := c.Context()
-	defer cancel()
-	b := kafkaClient(t, c, kgo.MaxVersions(kversion.V3_7_0())).Broker(int(c.Leader("t", 0)))
-	produce := func(batch []byte, want error) kmsg.ProduceResponseTopicPartition {
-		t.Helper()
-		req := kmsg.NewPtrProduceRequest()
-		req.Topics = []kmsg.ProduceRequestTopic{{Topic: "t",
-			Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}}}
-		resp, err := req.RequestWith(ctx, b)
-		if err != nil {
-			t.Fatal(err)
-		}
-		p := resp.Topics[0].Partitions[0]
-		if err := kerr.ErrorForCode(p.ErrorCode); err != want {
-			t.Fatalf("have %v, want %v", err, want)
-		}
-		return p
-	}
-	batch := func(producer int64, sequence int32) []byte {
-		return recordtest.Batch(1, 10, recordtest.Producer(producer, 0, sequence))
-	}
-	produce(recordtest.Corrupt(batch(7, 0)), kerr.CorruptMessage)
-	produce(batch(7, 1), kerr.OutOfOrderSequenceNumber)
-	produce(batch(7, 0), nil)
-	produce(batch(7, 2), kerr.OutOfOrderSequenceNumber)
-	if _, err := c.Broker(1).DeleteRecords(ctx, api.TopicPartition{Topic: "t"}, 1); err != nil {
-		t.Fatal(err)
-	}
-	if p := produce(batch(8, 5), kerr.UnknownProducerID); p.LogStartOffset != 1 {
-		t.Errorf("the log starts at %d; without that offset Java's client repeats the batch in vain", p.LogStartOffset)
 	}
 }
 

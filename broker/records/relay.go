@@ -305,6 +305,7 @@ func (r *relay) requests(ctx context.Context, round []*relayBatch) (out []api.Ap
 			return nil, err
 		}
 		record.SetProducer(batch, id.ID, id.Epoch, sequence)
+		b.inDoubt.Hint().Set(batch)
 		sequence = record.AddSequence(sequence, int32(b.count))
 		out = append(out,
 			api.AppendRequest{TopicPartition: r.tp, TopicID: r.topicID[:], Batch: batch, Expected: b.parts[0].Expected,

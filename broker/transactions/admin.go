@@ -143,6 +143,9 @@ func (t *Transactions) DescribeTransaction(
 
 // AbortTransaction implements api.TransactionAdmin.
 func (t *Transactions) AbortTransaction(ctx context.Context, transactionalID string) error {
+	if isReserved(transactionalID) { // Pulsar's admin API may abort the transaction of a Pulsar client
+		return refuseReserved(transactionalID)
+	}
 	_, err := t.askCoordinator(ctx, adminRequest{Op: opAbort, ID: transactionalID})
 	return err
 }

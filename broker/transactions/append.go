@@ -63,6 +63,8 @@ type appending struct {
 	// ofTerm says that the batch was numbered by this partition's leader, whose term ends with ctx. A later term gives
 	// the same numbers to another batch, which would count as a duplicate of this one.
 	ofTerm bool
+
+	sequencing partition.Sequencing
 }
 
 func (a appending) submit(r *partition.Replica, t *partition.Ticket) {
@@ -71,7 +73,7 @@ func (a appending) submit(r *partition.Replica, t *partition.Ticket) {
 		return
 	}
 	r.AppendAsync(a.ctx, partition.AppendRequest{Batch: a.req.Batch, Expected: a.req.Expected, Ticket: t, Check: a.check,
-		ShardEpoch: a.req.ShardEpoch, MaxBytes: a.req.MaxBytes, User: a.req.User}, a.done)
+		ShardEpoch: a.req.ShardEpoch, MaxBytes: a.req.MaxBytes, User: a.req.User, Sequencing: a.sequencing}, a.done)
 }
 
 // once returns an append that reports only its first outcome. The caller of AppendAsync reuses its callback, so a
@@ -106,6 +108,7 @@ func (t *Transactions) Append(ctx context.Context, h *replicas.Replica, r *parti
 				h.Name(), record.ErrInvalid))
 		return
 	}
+	a.sequencing = sequencingOf(header)
 	if !transactional {
 		a.submit(r, nil) // the replica says what else is wrong
 		return

@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/group"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/idempotent"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/broker/txn"
@@ -125,6 +126,9 @@ func (t *Transactions) MarkReplica(ctx context.Context, h *replicas.Replica, m t
 
 // WriteMarker implements api.TransactionAdmin.
 func (t *Transactions) WriteMarker(ctx context.Context, tp api.TopicPartition, m api.TransactionMarker) error {
+	if err := idempotent.RefuseOwn(m.Producer.ID); err != nil {
+		return err
+	}
 	return t.route.Error(t.markHere(ctx, txn.Marker{
 		Participant: txn.Participant{TopicPartition: tp}, ProducerID: m.Producer.ID, Epoch: m.Producer.Epoch,
 		Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch,

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/idempotent"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/broker/service"
 	"github.com/flotilla-log/flotilla/broker/txn"
@@ -38,7 +39,7 @@ func (t *Transactions) forgotten(err error, producer api.ProducerID) bool {
 	}
 	// Metadata that has lost the first allocation from the cluster's range knows no ID as high as those in use.
 	lostRange := r.EverForced && r.FirstProducerID < partition.FirstPortableProducerID
-	return producer.ID < r.FirstProducerID || lostRange
+	return idempotent.Allocated(producer.ID) < r.FirstProducerID || lostRange
 }
 
 func errForgotten(ref api.TransactionRef) error {

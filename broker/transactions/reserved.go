@@ -20,9 +20,15 @@ func isReserved(id string) bool {
 	return ok && reservedSuffix.MatchString(suffix)
 }
 
+// ofBrokers reports whether only brokers use a transactional ID: for themselves, or for a Pulsar client.
+func ofBrokers(id string) bool {
+	_, ofPulsar := txnid.PulsarSlot(tenancy.Local(id))
+	return ofPulsar || isReserved(id)
+}
+
 // refuseReserved keeps a client from fencing a broker's transaction, adding to it, or committing a part of it.
 func refuseReserved(id string) error {
-	if _, ofPulsar := txnid.PulsarSlot(tenancy.Local(id)); ofPulsar || isReserved(id) {
+	if ofBrokers(id) {
 		return api.Errorf(api.CodeTransactionalIDNotAuthorized, "the transactional ID %q is reserved for brokers", id)
 	}
 	return nil

@@ -89,7 +89,7 @@ func (t *Transactions) NewCoordinator(p service.Partition) (*txn.Coordinator, er
 		Partition: p, Machine: txn.NewMachine(t.log), NewProducerID: t.cfg.NewProducerID, Mark: t.markFor(p),
 		Logger: t.log, Settings: t.cfg.Settings, Guard: t.cfg.Guard, ClockChecked: t.route.Synced,
 		Level: t.route.Metadata.Level, MemoryBytes: t.cfg.Coordinators.PerPartition(t.cfg.MemoryBytes),
-		Internal: isReserved,
+		Internal: isReserved, Reserved: ofBrokers,
 	})
 }
 

@@ -35,7 +35,7 @@ func (c *Coordinator) Begin(
 	if inUse {
 		return api.ProducerID{}, errInUse(id)
 	}
-	if !ready {
+	if !ready || c.mustReplace(id, who.ID) {
 		if who, err = c.Init(ctx, req); err != nil {
 			return api.ProducerID{}, err
 		}

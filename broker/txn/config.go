@@ -76,6 +76,8 @@ type Config struct {
 	MemoryBytes func() int64
 	// Internal reports whether an ID is a broker's own. Such IDs serve all tenants, so no share limits them. nil: none is.
 	Internal func(id string) bool
+	// Reserved reports whether only brokers use an ID, also if it is on behalf of one client. nil: none is.
+	Reserved func(id string) bool
 	// Level is the cluster's feature level; nil: the oldest. It must be quick.
 	Level func() feature.Level
 	// ClockChecked reports whether the broker has compared its clock with those of the other brokers. Nothing expires

@@ -96,7 +96,10 @@ func (c *Coordinator) Init(ctx context.Context, req api.InitTransactionsRequest)
 	if p := req.Producer; p != nil {
 		e.ProducerID, e.Epoch = p.ID, p.Epoch
 	}
-	_, res, err := c.do(ctx, e)
+	t, res, err := c.do(ctx, e)
+	if err == nil && c.mustReplace(e.ID, res.ProducerID) {
+		return t.replace(ctx, e)
+	}
 	return api.ProducerID{ID: res.ProducerID, Epoch: res.Epoch}, err
 }
 

@@ -248,7 +248,7 @@ func (t *term) giveSpare(ctx context.Context, e sparing) error {
 		e.spare(-1)
 		return nil
 	}
-	id, err := t.c.cfg.NewProducerID(ctx)
+	id, err := t.c.newProducerID(ctx, e.transactionalID())
 	e.spare(id)
 	return err
 }

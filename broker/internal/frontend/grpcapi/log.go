@@ -10,6 +10,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/idempotent"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/server/grpcdoor"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
@@ -125,6 +126,9 @@ func (s *logService) toAppend(req *pb.ProduceRequest) (api.AppendRequest, error)
 	switch p := req.GetPayload().(type) {
 	case *pb.ProduceRequest_Batch:
 		a.Batch = p.Batch
+		if err := idempotent.AdmitClient(a.Batch, idempotent.NoHint); err != nil {
+			return a, err
+		}
 	case *pb.ProduceRequest_Records:
 		batch, err := encodeRecords(p.Records, time.Now(), s.opts.MaxMessageBytes)
 		if err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/idempotent"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -71,7 +72,7 @@ func (s *service) produceTopic(ctx context.Context, r *request, req *kmsg.Produc
 		part := &out.Partitions[j]
 		*part = kmsg.NewProduceResponseTopicPartition()
 		part.Partition, part.BaseOffset, part.LogStartOffset = in.Partitions[j].Partition, -1, -1
-		key := p.conn.firsts.note(in, &in.Partitions[j])
+		tracked := p.conn.unstored.arrive(in, &in.Partitions[j])
 		if unknown != errNone {
 			p.refuse(part, unknown, nil)
 			continue
@@ -79,6 +80,10 @@ func (s *service) produceTopic(ctx context.Context, r *request, req *kmsg.Produc
 		batch, code, err := s.checkBatch(req, in.Partitions[j].Records)
 		if code != errNone {
 			p.refuse(part, code, err)
+			continue
+		}
+		if err := idempotent.AdmitClient(batch, p.hint(tracked)); err != nil {
+			p.refuse(part, codeOf(err, data), err)
 			continue
 		}
 		if keptShare*len(batch) < r.size { // or the log's cache would hold the whole request for one small batch
@@ -91,7 +96,7 @@ func (s *service) produceTopic(ctx context.Context, r *request, req *kmsg.Produc
 		if req.Version >= 13 { // the name may have gone to another topic while an earlier batch waited for room
 			a.TopicID = in.TopicID[:]
 		}
-		s.broker.AppendAsync(ctx, a, p.callback(part, key))
+		s.broker.AppendAsync(ctx, a, p.callback(part, tracked))
 	}
 }
 
@@ -100,28 +105,30 @@ func (s *service) produceTopic(ctx context.Context, r *request, req *kmsg.Produc
 type producedBatch struct {
 	request  *produced
 	part     *kmsg.ProduceResponseTopicPartition
-	key      sequenceKey
+	tracked  trackedBatch
 	callback func(api.AppendResult, error) // finish
 }
 
 var producedBatches sync.Pool
 
 // callback returns the function that puts the outcome of one append into part.
-func (p *produced) callback(part *kmsg.ProduceResponseTopicPartition, key sequenceKey) func(api.AppendResult, error) {
+func (p *produced) callback(
+	part *kmsg.ProduceResponseTopicPartition, tracked trackedBatch,
+) func(api.AppendResult, error) {
 	b, ok := producedBatches.Get().(*producedBatch)
 	if !ok {
 		b = new(producedBatch)
 		b.callback = b.finish
 	}
-	b.request, b.part, b.key = p, part, key
+	b.request, b.part, b.tracked = p, part, tracked
 	return b.callback
 }
 
 func (b *producedBatch) finish(res api.AppendResult, err error) {
-	p, part, key := b.request, b.part, b.key
+	p, part, tracked := b.request, b.part, b.tracked
 	*b = producedBatch{callback: b.callback}
 	producedBatches.Put(b)
-	if returned := p.conn.contain("Produce result", func() { p.appended(part, key, res, err) }); !returned {
+	if returned := p.conn.contain("Produce result", func() { p.appended(part, tracked, res, err) }); !returned {
 		p.finish(nil, true)
 	}
 }
@@ -193,7 +200,7 @@ func (p *produced) refuse(part *kmsg.ProduceResponseTopicPartition, code int16, 
 
 // appended is called once per partition, each time on another goroutine.
 func (p *produced) appended(
-	part *kmsg.ProduceResponseTopicPartition, key sequenceKey, res api.AppendResult, err error,
+	part *kmsg.ProduceResponseTopicPartition, tracked trackedBatch, res api.AppendResult, err error,
 ) {
 	if err != nil {
 		hint := p.hints.of(err)
@@ -203,12 +210,12 @@ func (p *produced) appended(
 		if errors.As(err, &e) && e.TP != nil && p.tellsLogStart(e.Code) {
 			part.LogStartOffset = int64(e.LogStart)
 		}
-		if errors.Is(err, api.ErrProducerNotKnown) && !p.conn.firsts.missing(key) && errors.As(err, &e) {
+		if errors.Is(err, api.ErrProducerNotKnown) && errors.As(err, &e) {
 			// Without the log start, Java's client would repeat the batch as it is.
-			part.ErrorCode, part.LogStartOffset = errUnknownProducerID, int64(e.LogStart)
+			part.ErrorCode, part.LogStartOffset = p.unknownProducerCode(tracked), int64(e.LogStart)
 		}
 	} else {
-		p.conn.firsts.stored(key)
+		p.conn.unstored.stored(tracked)
 		part.BaseOffset, part.LogAppendTime, part.LogStartOffset = int64(res.BaseOffset), res.LogAppendTime,
 			int64(res.LogStart)
 	}

@@ -75,8 +75,8 @@ type conn struct {
 	// answered.
 	service atomic.Pointer[service]
 	// shares are the client's share sessions. They belong to process, and after its end to run.
-	shares map[shareMember]*shareSession
-	firsts firstBatches
+	shares   map[shareMember]*shareSession
+	unstored unstoredBatches
 
 	mu    sync.Mutex
 	about Client

@@ -203,6 +203,7 @@ func (w *pipeline) append(ctx context.Context, b *record.Builder, limit int, f *
 	if req.Batch, err = b.Take(); err != nil {
 		return err
 	}
+	idempotent.FirstAttempt.Set(req.Batch) // a batch in doubt is never sent again with the same numbers
 	if s := w.conn.server; len(req.Batch) > limit && !s.host.LimitsBatches(w.topic.id) {
 		req.MaxBytes = s.admin.BatchBytes
 	}

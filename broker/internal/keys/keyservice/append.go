@@ -31,14 +31,15 @@ func (s *Service) AppendKey(ctx context.Context, req keys.AppendRequest) (out ke
 	if err != nil {
 		return out, s.route.Error(err, &at.tp)
 	}
-	if req.Producer.ID == 0 {
+	own := req.Producer.ID == 0
+	if own {
 		if req.Producer, err = s.producers.take(ctx, at.id, s.log); err != nil {
 			return out, err
 		}
 		defer func() { s.producers.release(at.id, req.Producer, err) }()
 	}
 	record.SetProducer(batch, req.Producer.ID, req.Producer.Epoch, 0)
-	return s.store(ctx, appendCall{at, *req.Last, batch, req.ID})
+	return s.store(ctx, appendCall{at, *req.Last, batch, req.ID}, own)
 }
 
 func checkAppend(req keys.AppendRequest) error {
@@ -54,7 +55,7 @@ func checkAppend(req keys.AppendRequest) error {
 	case api.IsRetainedTopic(req.Topic):
 		return api.Errorf(api.CodeInvalidTopic, "topic %q was deleted and takes no more records", req.Topic)
 	}
-	return nil
+	return idempotent.RefuseOwn(req.Producer.ID)
 }
 
 func encode(req keys.AppendRequest, maxBytes int) ([]byte, error) {
@@ -78,14 +79,18 @@ func encode(req keys.AppendRequest, maxBytes int) ([]byte, error) {
 	return b.Build()
 }
 
-// store sends an idempotent batch until it has an answer.
+// store sends an idempotent batch until it has an answer. own says that the producer is the broker's, so that nobody
+// else has sent the batch.
 //
 // A leader recognizes a stored batch before it checks the condition, so a conflict proves that no attempt is stored so
 // far. If the key has moved beyond the expected offset, no delayed attempt can be stored either.
-func (s *Service) store(ctx context.Context, c appendCall) (keys.Appended, error) {
+func (s *Service) store(ctx context.Context, c appendCall, own bool) (keys.Appended, error) {
 	var reply appendReply
 	var inDoubt idempotent.Doubt
 	err := s.retry(ctx, c.location, func() (err error) {
+		if own {
+			inDoubt.Hint().Set(c.batch)
+		}
 		reply, err = askLeader(ctx, s.route, c.location, methodAppend, s.appendHere, c)
 		inDoubt.Note(err)
 		return err
@@ -121,8 +126,12 @@ func (s *Service) appendHere(ctx context.Context, c appendCall) (appendReply, er
 	if err != nil {
 		return appendReply{}, err
 	}
-	res, err := r.Append(ctx, partition.AppendRequest{Batch: bytes.Clone(c.batch), // the log keeps and changes it
-		IfKey: &partition.KeyCondition{Key: c.key, Last: c.last}, Check: s.validate(c.tp.Topic)})
+	req := partition.AppendRequest{Batch: bytes.Clone(c.batch), // the log keeps and changes it
+		IfKey: &partition.KeyCondition{Key: c.key, Last: c.last}, Check: s.validate(c.tp.Topic)}
+	if h, err := record.ParseHeader(c.batch); err == nil && idempotent.HintOf(h) == idempotent.FirstAttempt {
+		req.Sequencing = partition.SequenceFirstAttempt
+	}
+	res, err := r.Append(ctx, req)
 	if err == nil {
 		return appendReply{last: c.endFrom(res.BaseOffset), duplicate: res.Duplicate}, nil
 	}

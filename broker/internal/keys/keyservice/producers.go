@@ -35,7 +35,7 @@ func (p *producers) take(ctx context.Context, id api.PartitionID, log Log) (api.
 	if err != nil || producer.ID != 0 {
 		return producer, err
 	}
-	if producer, err = log.InitProducer(ctx); err != nil {
+	if producer, err = idempotent.NewID(ctx, log); err != nil {
 		p.release(id, api.ProducerID{}, err)
 		return producer, api.Errorf(api.CodeLeaderNotAvailable, "the records were not stored: %w", err)
 	}

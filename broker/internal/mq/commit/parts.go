@@ -49,6 +49,7 @@ func (s *Service) append(ctx context.Context, part *sends, ref api.TransactionRe
 		}
 		var fits bool
 		err = s.ask(ctx, req.partition(), func(ctx context.Context, to raft.ServerAddress) (err error) {
+			inDoubt.Hint().Set(req.batch)
 			fits, err = methodAppend.Call(ctx, s.route.Peers, to, req)
 			inDoubt.Note(s.route.CallError(err, nil))
 			if inDoubt {

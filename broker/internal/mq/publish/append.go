@@ -138,6 +138,9 @@ func (p *producer) request(ctx context.Context, b *batch, sequence int32) (req a
 	if panicked != nil {
 		return req, api.Errorf(api.CodeInvalidRecord, "encoding a message: %w", panicked)
 	}
+	if err == nil {
+		b.inDoubt.Hint().Set(req.batch)
+	}
 	return req, err
 }
 

@@ -141,10 +141,10 @@ func (p *producer) repair() {
 		case time.Since(since) > patience:
 			p.s.cfg.Route.Logger.Warn("could not store published messages", "topic", p.o.topic, "error", a.err)
 			p.abort(a.err)
-		case code == api.CodeOutOfOrderSequence:
+		case code == api.CodeOutOfOrderSequence, code == api.CodeProducerFenced && !bool(p.inDoubt()):
 			p.numbers.Resync(a.err, p.inDoubt())
 			moved(p.s.ctx)
-		case code == api.CodeProducerFenced: // a client has used this ID
+		case code == api.CodeProducerFenced: // another writer has used this ID
 			p.numbers.DropID()
 			p.abort(a.err)
 		case code.Retriable() || code == api.CodeInternal:

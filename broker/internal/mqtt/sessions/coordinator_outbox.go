@@ -10,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/idempotent"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -95,7 +96,7 @@ func (c *coordinator) forward(ctx context.Context) {
 						_ = c.propose(ctx, &state.Stall{Partition: id, Producer: producer}) // the next attempt retries
 					}
 					c.waitForSpace(ctx, id)
-				} else if err != nil || c.propose(ctx, change) != nil {
+				} else if err != nil || c.recordOutcome(ctx, change) != nil {
 					wake.Pause(ctx, retryPause)
 				}
 				busy.Delete(id)
@@ -131,7 +132,7 @@ func (c *coordinator) appendBatch(
 	done := &state.Appended{At: state.Ref{Partition: id, Offset: offset}, Producer: producer}
 	switch code := api.CodeOf(err); {
 	case producer.ID == 0, code == api.CodeProducerFenced, code == api.CodeOutOfOrderSequence: // a client has used the ID
-		fresh, err := c.Log.InitProducer(ctx)
+		fresh, err := idempotent.NewID(ctx, c.Log)
 		return &state.SetProducer{Partition: id, Old: producer, New: fresh}, err
 	case err == nil:
 		return done, c.awaitImport(ctx, id, messages)
@@ -168,5 +169,8 @@ func (c *coordinator) store(
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	res, err := c.Log.AppendAnywhere(ctx, req)
+	if err == nil && res.Duplicate {
+		err = c.checkDuplicate(ctx, to, res.BaseOffset, messages)
+	}
 	return res.BaseOffset, err
 }

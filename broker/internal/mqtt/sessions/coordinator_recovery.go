@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/rules"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/idempotent"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -32,7 +33,7 @@ func (s *Service) Reconcile(ctx context.Context) (recovered bool, _ error) {
 // later batches of that producer, and the partition would take a new batch for the repetition of one of them.
 func (c *coordinator) predatesRecovery(producer api.ProducerID) bool {
 	r := c.Route.Metadata.Latest().Recovery
-	return r != nil && producer.ID < r.FirstProducerID
+	return r != nil && idempotent.Allocated(producer.ID) < r.FirstProducerID
 }
 
 // findRecovered returns the offset of a batch that was stored before the recovery, and otherwise errOldProducer.

@@ -13,7 +13,8 @@
 //  3. If the producer gives up, it reports an unknown outcome and begins a new epoch. The abandoned batch then cannot
 //     be stored behind a later one.
 //
-// A batch that is not in doubt may be changed and renumbered freely.
+// A batch that is not in doubt may be changed and renumbered freely. It is sent with the hint FirstAttempt, so that it
+// cannot pass for the duplicate of another writer's batch.
 //
 // The package has no goroutines and no locks. Each writer batches and sends in its own way.
 package idempotent
@@ -54,19 +55,14 @@ type interruptedCall interface {
 	MayHaveExecuted()
 }
 
-// OutOfStep reports whether a batch was refused for its numbers. Either the partition has forgotten the producer, or a
-// client has used its ID, or a deposed leader has answered.
+// OutOfStep reports whether a batch was refused for its numbers. Either the partition has forgotten the producer, or
+// another writer has used its ID, or a deposed leader has answered.
 func OutOfStep(err error) bool {
 	switch api.CodeOf(err) {
 	case api.CodeOutOfOrderSequence, api.CodeUnknownProducer, api.CodeDuplicateSequence, api.CodeProducerFenced:
 		return true
 	}
 	return false
-}
-
-// IDSource allocates producer IDs.
-type IDSource interface {
-	InitProducer(context.Context) (api.ProducerID, error)
 }
 
 // Producer numbers the batches of one writer in one partition. The zero value has no ID yet.
@@ -80,7 +76,7 @@ func (p *Producer) Init(ctx context.Context, source IDSource) error {
 	if p.id.ID != 0 {
 		return nil
 	}
-	id, err := source.InitProducer(ctx)
+	id, err := NewID(ctx, source)
 	if err == nil {
 		p.id = id
 	}
@@ -99,7 +95,7 @@ func (p *Producer) Advance(records int) { p.sequence = record.AddSequence(p.sequ
 // Restart begins a new epoch at sequence number 0. No batch that is in doubt may be sent again afterwards.
 func (p *Producer) Restart() { *p = Producer{id: NextEpoch(p.id)} }
 
-// DropID is Restart with a new ID, which Init allocates. It is for an ID that a client has fenced.
+// DropID is Restart with a new ID, which Init allocates. It is for an ID that another writer has used.
 func (p *Producer) DropID() { *p = Producer{} }
 
 // Resync follows a refusal that is OutOfStep, and renumbers the unanswered batches so that the partition accepts them.

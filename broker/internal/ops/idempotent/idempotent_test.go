@@ -52,7 +52,7 @@ func TestNumbers(t *testing.T) {
 		if err := p.Init(t.Context(), &ids); err != nil {
 			t.Fatal(err)
 		}
-		if p.ID() != (api.ProducerID{ID: id, Epoch: epoch}) || p.Sequence() != sequence {
+		if p.ID() != (api.ProducerID{ID: OwnID(id), Epoch: epoch}) || p.Sequence() != sequence {
 			t.Fatalf("%s: producer %+v at sequence number %d", when, p.ID(), p.Sequence())
 		}
 	}

@@ -147,10 +147,27 @@
 
 - id: unknown-producer
   page: kafka.md
-  subject: Unknown producer
-  real: It may start at any sequence number.
-  flotilla: It must start at 0, or gets `UNKNOWN_PRODUCER_ID` and continues with a new epoch.
-  reason: A lost first batch must not go unnoticed.
+  subject: An unknown producer's batch behind a refused one on the same connection
+  real: It is stored, and the refused batch can no longer follow.
+  flotilla: It gets `NOT_ENOUGH_REPLICAS`, and is stored when the client sends it again.
+  reason: A retry of the refused batch keeps its place in the order.
+  untested: It needs a client that retries. The conformance suite has those.
+
+- id: unknown-transactional-producer
+  page: kafka.md
+  subject: An unknown producer's transaction that begins above sequence number 0, from Produce version 12 on
+  real: It gets `OUT_OF_ORDER_SEQUENCE_NUMBER`.
+  flotilla: It gets `UNKNOWN_PRODUCER_ID`.
+  reason: The partition has lost the start of the transaction, and the client has made no mistake.
+  untested: It needs a partition that loses a producer in the middle of a transaction.
+
+- id: reserved-producer-ids
+  page: kafka.md
+  subject: Produce or WriteTxnMarkers with a [producer ID of the brokers](../reference/limits.md#idempotent-producers)
+  real: The broker has no producer IDs of its own.
+  flotilla: It gets `CLUSTER_AUTHORIZATION_FAILED`.
+  reason: The messages of other protocols would count as duplicates. InitProducerId never returns such an ID.
+  untested: Kafka has no such IDs.
 
 - id: duplicates
   page: kafka.md
@@ -158,7 +175,9 @@
   real: >-
     One of the last five gets its own timestamp as the log append time. An older one gets
     `OUT_OF_ORDER_SEQUENCE_NUMBER`.
-  flotilla: The log append time is that of the first answer. An older batch gets `DUPLICATE_SEQUENCE_NUMBER`.
+  flotilla: >-
+    The log append time is that of the first answer. An older batch gets `DUPLICATE_SEQUENCE_NUMBER` if the leader has
+    seen the producer's whole sequence.
   reason: The producer learns that the records are stored, and does not write them again.
 
 - id: producer-memory

@@ -214,7 +214,7 @@ func (g *generator) logs() (next func()) {
 			g.reshape(func() {})
 		case 11:
 			g.offsets("")
-		default: // a new producer, since only sequence number 0 is alike in a re-created topic (see unknown-producer)
+		default: // a new producer, since a batch behind a refused one is not alike (see unknown-producer)
 			partition := g.partition()
 			g.add("init", "p")
 			g.add("produce", partition, "k:first", "by=p")

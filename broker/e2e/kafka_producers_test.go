@@ -1,0 +1,95 @@
+package e2e
+
+import (
+	"net"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/proto/record/recordtest"
+)
+
+// kafkaProducer sends batches over one connection to the first broker.
+type kafkaProducer struct {
+	t    *testing.T
+	conn net.Conn
+}
+
+func dialKafkaProducer(t *testing.T, c *brokertest.Cluster) kafkaProducer {
+	conn, err := net.Dial("tcp", c.Broker(1).KafkaAddr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close() })
+	return kafkaProducer{t, conn}
+}
+
+// produce sends batches in one request, so that the broker has each before it knows the outcome of the previous one.
+func (p kafkaProducer) produce(topic string, batches [][]byte, want ...error) {
+	p.t.Helper()
+	req := &kmsg.ProduceRequest{Version: 9, Acks: -1, Topics: []kmsg.ProduceRequestTopic{{Topic: topic}}}
+	for _, b := range batches {
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.ProduceRequestTopicPartition{Records: b})
+	}
+	resp, err := brokertest.TryKafkaOn(p.conn, req)
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	var got []error
+	for _, part := range resp.(*kmsg.ProduceResponse).Topics[0].Partitions {
+		got = append(got, kerr.ErrorForCode(part.ErrorCode))
+	}
+	if !slices.Equal(got, want) {
+		p.t.Fatalf("got %v, want %v", got, want)
+	}
+}
+
+func wantStored(t *testing.T, c *brokertest.Cluster, topic string, want ...string) {
+	t.Helper()
+	var got []string
+	for _, r := range c.ReadAll(topic, 0) {
+		if string(r.Value) != foreignValue {
+			got = append(got, string(r.Value))
+		}
+	}
+	if !slices.Equal(got, want) {
+		t.Fatalf("%s has %q, want %q", topic, got, want)
+	}
+}
+
+// TestKafkaProducerThatIsNotKnown: a partition accepts such a producer at any sequence number, and keeps its order.
+func TestKafkaProducerThatIsNotKnown(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1})
+	p := dialKafkaProducer(t, c)
+	batch := func(sequence int32, value string) []byte {
+		return recordtest.Strings([]string{value}, recordtest.Producer(7, 0, sequence))
+	}
+
+	c.CreateTopic("retried", 1, 1)
+	p.produce("retried", [][]byte{recordtest.Corrupt(batch(5, "a")), batch(6, "b")},
+		kerr.CorruptMessage, kerr.NotEnoughReplicas)
+	p.produce("retried", [][]byte{batch(7, "c")}, kerr.NotEnoughReplicas)
+	p.produce("retried", [][]byte{batch(5, "a"), batch(6, "b"), batch(7, "c")}, nil, nil, nil)
+	p.produce("retried", [][]byte{batch(6, "b")}, nil)
+	p.produce("retried", [][]byte{batch(9, "gap")}, kerr.OutOfOrderSequenceNumber)
+	p.produce("retried", [][]byte{batch(4, "never stored")}, kerr.OutOfOrderSequenceNumber)
+	wantStored(t, c, "retried", "a", "b", "c")
+
+	c.CreateTopic("small", 1, 1, "max.message.bytes", "1024")
+	p.produce("small", [][]byte{recordtest.Batch(1, 2000, recordtest.Producer(7, 0, 0))}, kerr.MessageTooLarge)
+	p.produce("small", [][]byte{batch(1, "a")}, kerr.NotEnoughReplicas)
+	p.produce("small", [][]byte{batch(1, "a")}, nil)
+	wantStored(t, c, "small", "a")
+
+	if err := c.Broker(1).DeleteTopic(t.Context(), api.DeleteTopicRequest{Name: "small"}); err != nil {
+		t.Fatal(err)
+	}
+	c.CreateTopic("small", 1, 1)
+	p.produce("small", [][]byte{batch(2, "b"), batch(3, "c")}, nil, nil)
+	wantStored(t, c, "small", "b", "c")
+}
