@@ -13,8 +13,17 @@ import (
 // keys is how many keys the records have: record i has key(i) and value(i).
 const keys = 17
 
-func key(i int) string   { return fmt.Sprintf("key-%d", i%keys) }
-func value(i int) string { return fmt.Sprintf("value-%06d", i) }
+// oversized is the record whose value has oversizedBytes.
+const oversized, oversizedBytes = 999_999, 200_000
+
+func key(i int) string { return fmt.Sprintf("key-%d", i%keys) }
+
+func value(i int) string {
+	if i == oversized {
+		return strings.Repeat("x", oversizedBytes)
+	}
+	return fmt.Sprintf("value-%06d", i)
+}
 
 // number is the i of a value.
 func number(value string) (int, error) {

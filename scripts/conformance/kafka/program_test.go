@@ -273,6 +273,13 @@ func kafkaPython() installed {
 		client: &program{[]string{python, "clients/kafka_python.py"}, traits{allCodecs, true, allOperations()}}}
 }
 
+// aiokafka can only produce.
+func aiokafka() installed {
+	python := cache("python", "bin", "python")
+	return installed{name: "aiokafka", step: "python", check: []string{python, "-c", "import aiokafka"},
+		client: &program{argv: []string{python, "clients/aio_kafka.py"}}}
+}
+
 // kafkaJS needs NODE_PATH.
 func kafkaJS() installed {
 	return installed{name: "kafkajs", step: "js", check: []string{"node", "-e", "require('kafkajs')"},

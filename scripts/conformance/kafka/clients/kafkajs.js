@@ -44,6 +44,7 @@ async function produce (brokers, topic, codec) {
   const producer = connect(brokers).producer({ idempotent: true, maxInFlightRequests: 1 })
   await producer.connect()
   let waiting = []
+  let failed
   let ended = false
   let wake = () => {}
   const lines = readline.createInterface({ input: process.stdin })
@@ -57,11 +58,16 @@ async function produce (brokers, topic, codec) {
     const perKey = new Map()
     for (const m of waiting.splice(0)) perKey.set(m.key, [...(perKey.get(m.key) || []), m])
     for (const messages of perKey.values()) {
-      await producer.send({ topic, messages, compression: codecs[codec] })
-      for (const m of messages) console.log('acked ' + m.value)
+      try {
+        await producer.send({ topic, messages, compression: codecs[codec] })
+        for (const m of messages) console.log('acked ' + m.value)
+      } catch (error) {
+        failed = failed || error
+      }
     }
   }
   await producer.disconnect()
+  if (failed) throw failed
 }
 
 async function consume (brokers, groupId, topic) {
