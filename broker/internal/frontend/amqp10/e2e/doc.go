@@ -1,0 +1,2 @@
+// Package e2e tests package amqp10 on running brokers.
+package e2e

@@ -1,0 +1,2 @@
+// Package e2e tests package mqtt on running brokers.
+package e2e

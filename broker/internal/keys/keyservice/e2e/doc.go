@@ -1,0 +1,2 @@
+// Package e2e tests package keyservice on running brokers.
+package e2e

@@ -1,0 +1,2 @@
+// Package e2e tests package fetcher on running brokers.
+package e2e

@@ -1,0 +1,2 @@
+// Package e2e tests package links on running brokers.
+package e2e

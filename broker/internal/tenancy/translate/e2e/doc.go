@@ -1,0 +1,2 @@
+// Package e2e tests package translate on running brokers.
+package e2e
