@@ -106,7 +106,8 @@ func writeFile(t *testing.T, path, text string) {
 // goBuild runs go build at the root of the repository.
 func goBuild(t *testing.T, args ...string) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", append([]string{"build", "-buildvcs=false"}, args...)...)
+	args = append([]string{"build", "-buildvcs=false", "-ldflags=-s -w"}, args...)
+	cmd := exec.CommandContext(t.Context(), "go", args...)
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
