@@ -55,7 +55,8 @@ func (p *Publish) SetProducer(producer ops.Producer) {
 type Publisher interface {
 	// Stored reports that all queues have a message, the durable ones on the disks of a quorum, or why not.
 	Stored(sequence uint64, err error)
-	// Blocked reports that Publish is waiting for a resource. An empty reason reports that it has resumed.
+	// Blocked reports that a message waits for a resource, within Publish or after it. An empty reason ends one such
+	// wait. Waits can overlap.
 	Blocked(reason string)
 }
 
