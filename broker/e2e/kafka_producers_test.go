@@ -92,4 +92,14 @@ func TestKafkaProducerThatIsNotKnown(t *testing.T) {
 	c.CreateTopic("small", 1, 1)
 	p.produce("small", [][]byte{batch(2, "b"), batch(3, "c")}, nil, nil)
 	wantStored(t, c, "small", "b", "c")
+
+	java := dialKafkaProducer(t, c)
+	hello := &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "apache-kafka-java", ClientSoftwareVersion: "4.1.0"}
+	if _, err := brokertest.TryKafkaOn(java.conn, hello); err != nil {
+		t.Fatal(err)
+	}
+	c.CreateTopic("moved", 1, 1)
+	java.produce("moved", [][]byte{batch(6, "b")}, kerr.NotEnoughReplicas) // 5 is on its way to the previous leader
+	java.produce("moved", [][]byte{batch(5, "a"), batch(6, "b")}, nil, nil)
+	wantStored(t, c, "moved", "a", "b")
 }

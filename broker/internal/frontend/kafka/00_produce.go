@@ -35,6 +35,7 @@ type produced struct {
 	conn    *conn
 
 	transactional bool
+	java          bool // the client is javaClient
 }
 
 // produce hands the batches to their partitions before it returns, and calls answer once all are stored or refused.
@@ -43,6 +44,7 @@ func (s *service) produce(r *request, req *kmsg.ProduceRequest, answer func(repl
 	p := &produced{resp: req.ResponseKind().(*kmsg.ProduceResponse), finish: answer, acks: req.Acks, cancel: cancel,
 		version: req.Version, names: topicNames{s: s}, conn: r.conn, transactional: req.TransactionID != nil}
 	p.hints.listener = r.conn.listener
+	p.java = r.conn.client().Software == javaClient
 	p.resp.Topics = make([]kmsg.ProduceResponseTopic, len(req.Topics))
 	p.left.Store(1) // for produce itself, until all batches are handed over
 	for i := range req.Topics {

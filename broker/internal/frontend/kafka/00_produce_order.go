@@ -18,6 +18,11 @@ import (
 //  2. A later batch is refused with a retriable error, unless it continues what the partition knows.
 //  3. Clients resend in order. So a batch that comes again is the oldest: the client has resent the earlier ones or
 //     has given them up, as it does with one that is too large.
+//  4. The Java client sends to a new leader or topic ID while earlier batches are still on their way to the old one. It
+//     resends a batch only when that is its oldest. So only a batch that comes again may resume its sequence.
+
+// javaClient is the software name of Kafka's Java client in ApiVersions.
+const javaClient = "apache-kafka-java"
 
 // unstoredMax bounds the producers and partitions that a connection tracks. Beyond it, an arbitrary one is dropped.
 // Its next batch then counts as its oldest, as every batch does in Kafka.
@@ -48,6 +53,7 @@ type trackedBatch struct {
 	key    sequenceKey
 	end    sequencePosition
 	oldest bool
+	resent bool // it is the oldest, and the connection has seen it or a later one
 }
 
 var sequenceSeed = maphash.MakeSeed()
@@ -70,6 +76,7 @@ func (u *unstoredBatches) arrive(t *kmsg.ProduceRequestTopic, p *kmsg.ProduceReq
 	defer u.mu.Unlock()
 	end, tracked := u.ends[b.key]
 	b.oldest = !tracked || !sequencePosition{h.ProducerEpoch, h.BaseSequence}.follows(end)
+	b.resent = tracked && b.oldest
 	if !tracked {
 		u.makeRoom()
 	}
@@ -108,7 +115,7 @@ func (p *produced) hint(b trackedBatch) idempotent.Hint {
 	switch {
 	case p.transactional && p.version >= 12:
 		return idempotent.NoHint
-	case b.oldest:
+	case b.resent, b.oldest && !p.java:
 		return idempotent.Resumes
 	}
 	return idempotent.Follows

@@ -147,10 +147,10 @@
 
 - id: unknown-producer
   page: kafka.md
-  subject: An unknown producer's batch behind a refused one on the same connection
-  real: It is stored, and the refused batch can no longer follow.
+  subject: An unknown producer's batch behind a refused one, or the first that a Java client sends above sequence number 0
+  real: It is stored, and an earlier batch can no longer follow.
   flotilla: It gets `NOT_ENOUGH_REPLICAS`, and is stored when the client sends it again.
-  reason: A retry of the refused batch keeps its place in the order.
+  reason: A retry of an earlier batch keeps its place in the order.
   untested: It needs a client that retries. The conformance suite has those.
 
 - id: unknown-transactional-producer
