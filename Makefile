@@ -104,13 +104,16 @@ fmt: check-go ## Format all Go files
 vet: check-go ## Run go vet
 	$(GO) vet $(PKGS)
 
+# With Go's defaults, staticcheck spends much of its time collecting garbage.
+LINT = GOGC=400 GOMEMLIMIT=6GiB $(GO) run $(STATICCHECK)
+
 lint: check-go ## Run staticcheck
-	$(GO) run $(STATICCHECK) $(PKGS)
+	$(LINT) $(PKGS)
 
 lint-nested: check-go ## Check the nested modules with go mod tidy, go vet and staticcheck
 	@for m in $$(git ls-files -co --exclude-standard '*/go.mod' ':!*/testdata/*'); do \
 		echo "$${m%/*}"; \
-		(cd "$${m%/*}" && $(GO) mod tidy -diff && $(GO) vet ./... && $(GO) run $(STATICCHECK) ./...) || exit 1; \
+		(cd "$${m%/*}" && $(GO) mod tidy -diff && $(GO) vet ./... && $(LINT) ./...) || exit 1; \
 	done
 
 race: check-go ## Run all tests, with fewer repetitions, under the race detector (needs a C compiler)
