@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"net"
 	"slices"
 	"testing"
@@ -8,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/proto/record/recordtest"
@@ -102,4 +104,39 @@ func TestKafkaProducerThatIsNotKnown(t *testing.T) {
 	java.produce("moved", [][]byte{batch(6, "b")}, kerr.NotEnoughReplicas) // 5 is on its way to the previous leader
 	java.produce("moved", [][]byte{batch(5, "a"), batch(6, "b")}, nil, nil)
 	wantStored(t, c, "moved", "a", "b")
+}
+
+// TestKafkaProducerResumesOnlyAfterAnUpgrade: the previous release would acknowledge a batch that was overtaken.
+func TestKafkaProducerResumesOnlyAfterAnUpgrade(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{Tune: func(cfg *broker.Config) {
+		if cfg.ID == 3 {
+			cfg.Version = "cffa6355"
+		}
+	}})
+	req := api.CreateTopicRequest{Name: "t", Assignment: [][]api.BrokerID{{1}}}
+	if _, err := c.Broker(1).CreateTopic(t.Context(), req); err != nil {
+		t.Fatal(err)
+	}
+	c.AwaitPreferred("t")
+	awaitVersion := func(want string) {
+		c.Eventually("broker 1 knows the version of broker 3", func() error {
+			status, err := c.Broker(1).Status(t.Context())
+			for _, b := range status.Brokers {
+				if b.ID == 3 && b.Version == want {
+					return nil
+				}
+			}
+			return fmt.Errorf("brokers %+v, error %v", status.Brokers, err)
+		})
+	}
+	batches := [][]byte{recordtest.Strings([]string{"a"}, recordtest.Producer(7, 0, 5))}
+	awaitVersion("cffa6355")
+	dialKafkaProducer(t, c).produce("t", batches, kerr.UnknownProducerID)
+
+	c.Stop(3)
+	c.Restart(3, func(cfg *broker.Config) { cfg.Version = "test" })
+	awaitVersion("test")
+	dialKafkaProducer(t, c).produce("t", batches, nil)
+	wantStored(t, c, "t", "a")
 }

@@ -108,7 +108,7 @@ func (t *Transactions) Append(ctx context.Context, h *replicas.Replica, r *parti
 				h.Name(), record.ErrInvalid))
 		return
 	}
-	a.sequencing = sequencingOf(header)
+	a.sequencing = t.sequencingOf(header)
 	if !transactional {
 		a.submit(r, nil) // the replica says what else is wrong
 		return
