@@ -26,8 +26,8 @@ func (c *coordinator) recordOutcome(ctx context.Context, outcome state.Change) e
 		return c.propose(ctx, outcome)
 	}
 	fresh, err := idempotent.NewID(ctx, c.Log)
-	if err != nil {
-		return err
+	if err != nil { // the metadata may have no quorum, and the next batch tries again
+		return c.propose(ctx, done)
 	}
 	return c.propose(ctx, done,
 		&state.SetProducer{Partition: done.At.Partition, Old: idempotent.NextEpoch(done.Producer), New: fresh})
