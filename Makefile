@@ -11,8 +11,9 @@ VULNDB    := golang.org/x/vulndb@v0.0.0-20261105234957-e22db6528018
 # The Go release that builds releases. The go command downloads it; "local" selects the installed one.
 RELEASE_TOOLCHAIN ?= go1.26.10
 TEST_TIMEOUT ?= 30m
-# How many packages test builds and runs at a time. Many tests wait, so there are more of them than processors.
-TEST_JOBS ?= $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + 2)))
+# How many packages test builds and runs at a time. Many tests wait, so a machine with up to four processors gets two
+# more. Elsewhere, and if GOFLAGS has -p, the go command decides, which also knows a container's CPU quota.
+TEST_JOBS ?= $(if $(filter -p=%,$(GOFLAGS)),,$(shell n=$$(getconf _NPROCESSORS_ONLN); [ $$n -gt 4 ] || echo $$((n + 2))))
 RACE_TIMEOUT ?= 25m
 # What chaos runs, and for how long each scenario breaks things.
 SCENARIO  ?= all
@@ -94,8 +95,8 @@ check: check-go ## Check the format, run go vet, and run the tests that start no
 	@GO='$(GO)' ./scripts/verify/check
 
 # The compiler and the linker run at a low priority, so that they do not delay the tests that run beside them.
-test: check-go ## Run all tests, and replay the real servers' answers
-	$(GO) test -vet=off -p $(TEST_JOBS) -toolexec 'nice $(TOOL_ENV)' -timeout $(TEST_TIMEOUT) $(PKGS)
+test: check-go ## Run all tests, and replay the real servers' answers; PKGS=./raftlog/..., TEST_JOBS=2 packages at a time
+	$(GO) test -vet=off $(TEST_JOBS:%=-p %) -toolexec 'nice $(TOOL_ENV)' -timeout $(TEST_TIMEOUT) $(PKGS)
 	$(if $(filter ./...,$(PKGS)),$(MAKE) --no-print-directory replay)
 
 fmt: check-go ## Format all Go files

@@ -34,13 +34,12 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # the version comes from the tags
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26"
           cache: false # a release is compiled from source alone
-      - run: make release
+      - run: make release VERSION="$GITHUB_REF_NAME"
       - name: Verify the checksums
         working-directory: dist
         run: sha256sum --check SHA256SUMS
