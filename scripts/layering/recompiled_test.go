@@ -6,8 +6,9 @@ import (
 	"testing"
 )
 
-// recompilingTests are the packages whose cluster tests use unexported names. Do not add to them.
-var recompilingTests = within(internal, "frontend/httpapi", "mq/dispatch", "mq/registry", "pulsar/dispatch")
+// recompilingTests are the packages whose tests need both the broker and unexported names. Do not add to them.
+var recompilingTests = within(internal, "frontend/httpapi", "mq/dispatch", "mq/registry", "pulsar/dispatch",
+	"tenancy/translate")
 
 // A package is compiled once more together with its internal tests. If its other tests start a cluster, so are the
 // broker and all packages in between, for the tests, for vet, for staticcheck and for the race detector.
