@@ -255,7 +255,18 @@ func slowBroker(s suite) {
 	d := s.dial(slow, packet.V5).connect(packet.Login{CleanStart: true, Will: new(message("slow", "will"))})
 	watcher := s.clean(coordinator).subscribe("slow")
 	s.cluster.FreezeFor(9*time.Second, slow)
-	d.subscribe("slow").publish("slow", "still here").receive("slow", "still here")
+	d.subscribe("slow").send(message("slow", "still here"))
+	// MQTT does not order the acknowledgement of a message and its delivery to the client that has published it.
+	ack, delivery := d.next(), d.next()
+	if ack.Type == packet.Publish {
+		ack, delivery = delivery, ack
+	}
+	if ack.Type != packet.PubAck || ack.Reason != packet.Success {
+		s.Errorf("got %+v, want a successful PUBACK", ack)
+	}
+	if delivery.Type != packet.Publish || delivery.Topic != "slow" || string(delivery.Payload) != "still here" {
+		s.Errorf("got %+v, want the client's own message", delivery)
+	}
 	watcher.receive("slow", "still here")
 }
 
