@@ -139,7 +139,7 @@ ci: ## What CI runs: tests, format, vet, lint, race detector, generated code, co
 
 docs: check-go ## Generate the references of the CLI, configuration, error codes and metrics, and the tables of differences
 	$(GO) test -count=1 ./cmd/flotilla ./broker/metrics -run '^TestReferencePages$$' -update
-	$(DIFFERENTIAL) $(SERVERS:%=./%) -run '^TestDifferential$$/^Manual$$' -update
+	$(DIFFERENTIAL) -p 1 $(SERVERS:%=./%) -run '^TestDifferential$$/^Manual$$' -update
 
 proto: check-go ## Generate the gRPC code from proto/
 	cd proto && $(GO) run $(BUF) lint && $(GO) run $(BUF) generate

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,12 +15,16 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-const listFile = "differences.yaml"
+const (
+	listFile = "differences.yaml"
+	// referencePage has the differences that cannot change an application.
+	referencePage = "reference/differences.md"
+)
 
 // keptDifference is an entry of differences.yaml. Its texts are Markdown.
 type keptDifference struct {
 	ID string `yaml:"id"`
-	// Page is the file in docs/protocols whose table has the entry.
+	// Page is the protocol's file in docs/protocols. Links in the texts are relative to it.
 	Page     string `yaml:"page"`
 	Subject  string `yaml:"subject"`
 	Real     string `yaml:"real"`
@@ -27,6 +32,9 @@ type keptDifference struct {
 	Reason   string `yaml:"reason"`
 	// Untested says why no golden trace shows the difference.
 	Untested string `yaml:"untested"`
+	// Clients is set if the difference can change an application. It names the test or the scenario that shows what a
+	// real client does then. Such an entry stands on the protocol's page, and any other on the reference page.
+	Clients string `yaml:"clients"`
 }
 
 func readList() ([]keptDifference, error) {
@@ -93,13 +101,36 @@ func checkManual(t *testing.T, server string, files []traceFile) {
 		t.Fatal(err)
 	}
 	for _, page := range slices.Sorted(maps.Keys(pages)) {
-		if err := checkTable(page, filepath.Base(folder), table(server, pages[page])); err != nil {
+		var major, minor []keptDifference
+		for _, d := range pages[page] {
+			if d.Clients != "" {
+				major = append(major, d)
+			} else {
+				minor = append(minor, d)
+			}
+		}
+		source := fmt.Sprintf("scripts/conformance/differential/%s/%s", filepath.Base(folder), listFile)
+		if err := checkTable("protocols/"+page, source, table(server, major)); err != nil {
 			t.Errorf("%s: %v", page, err)
+		}
+		if err := checkTable(referencePage, source+" for "+page, relink(table(server, minor), page)); err != nil {
+			t.Errorf("%s: %v", referencePage, err)
 		}
 	}
 }
 
+var linkToProtocol = regexp.MustCompile(`\]\((\w[\w.-]*\.md)`)
+
+// relink makes the links of a protocol's page work on the reference page.
+func relink(text, page string) string {
+	text = strings.ReplaceAll(text, "](#", "]("+page+"#")
+	return linkToProtocol.ReplaceAllString(text, "](../protocols/$1")
+}
+
 func table(server string, list []keptDifference) string {
+	if len(list) == 0 {
+		return ""
+	}
 	cell := func(text string) string { return strings.Join(strings.Fields(text), " ") }
 	text := fmt.Sprintf("| Subject | In %s | In Flotilla | Reason |\n|---|---|---|---|\n", server)
 	for _, d := range list {
@@ -108,14 +139,14 @@ func table(server string, list []keptDifference) string {
 	return text
 }
 
-// checkTable compares the table that follows the suite's comment in a page. With -update it replaces that table.
-func checkTable(page, suite, want string) error {
-	path := filepath.Join(root, "docs/protocols", page)
+// checkTable compares the table below the comment that names its source. With -update it replaces that table.
+func checkTable(page, source, want string) error {
+	path := filepath.Join(root, "docs", page)
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	comment := fmt.Sprintf("<!-- Generated from scripts/conformance/differential/%s/%s. -->\n\n", suite, listFile)
+	comment := fmt.Sprintf("<!-- Generated from %s. -->\n\n", source)
 	before, after, ok := strings.Cut(string(text), comment)
 	if !ok {
 		return fmt.Errorf("the page lacks the comment that precedes the table: %q", comment)
@@ -123,7 +154,8 @@ func checkTable(page, suite, want string) error {
 	for strings.HasPrefix(after, "|") {
 		_, after, _ = strings.Cut(after, "\n")
 	}
-	if !strings.HasPrefix(after, "\n") {
+	after = strings.TrimLeft(after, "\n")
+	if want != "" && after != "" {
 		after = "\n" + after
 	}
 	current := before + comment + want + after
