@@ -32,7 +32,7 @@ type keyIndexing struct {
 
 // keyIndexer does the background work of a key index, on leaders and followers. halt stops it and waits.
 type keyIndexer struct {
-	*keyindex.Index
+	index            *keyindex.Index // not embedded, or each importing package would compile wrappers of its methods
 	cancel           context.CancelFunc
 	update, maintain keyTask
 	bytes            int64        // applied since update was woken; only the state machine's goroutine uses it
@@ -70,7 +70,7 @@ func (r *Replica) switchKeyIndex() {
 		k.indexer.Store(nil)
 		r.log.UseFileBudget(nil)
 		x.halt()
-		x.Close()
+		x.index.Close()
 	}
 	if _, err := r.cfg.FS.Stat(dir); err == nil {
 		if err := r.cfg.FS.RemoveAll(dir); err != nil {
@@ -83,18 +83,18 @@ func (r *Replica) switchKeyIndex() {
 
 func (r *Replica) newKeyIndexer(dir string, pool *keyindex.Pool) *keyIndexer {
 	ctx, cancel := context.WithCancel(r.stopCtx)
-	x := &keyIndexer{Index: keyindex.New(r.cfg.FS, dir, keySource{r}, pool), cancel: cancel}
+	x := &keyIndexer{index: keyindex.New(r.cfg.FS, dir, keySource{r}, pool), cancel: cancel}
 	update := func(ctx context.Context) (bool, error) {
 		defer x.maintain.wakeUp()
 		backlog := x.backlog.Load()
-		more, err := x.Update(ctx)
+		more, err := x.index.Update(ctx)
 		if err == nil && !more {
 			x.backlog.Add(-backlog)
 		}
 		return more, err
 	}
 	x.update.fn = r.contained(TaskState, func() { r.runKeyTask(ctx, &x.update, update) })
-	x.maintain.fn = r.contained(TaskState, func() { r.runKeyTask(ctx, &x.maintain, x.Maintain) })
+	x.maintain.fn = r.contained(TaskState, func() { r.runKeyTask(ctx, &x.maintain, x.index.Maintain) })
 	return x
 }
 
@@ -119,7 +119,8 @@ func (r *Replica) runKeyTask(ctx context.Context, t *keyTask, step func(context.
 // applied must not block.
 func (x *keyIndexer) applied(sum applySummary) {
 	x.backlog.Add(sum.bytes)
-	if x.bytes += sum.bytes; x.bytes >= keyIndexStep || sum.trimmed || x.AwaitsEntry(uint64(sum.last)) {
+	x.bytes += sum.bytes
+	if x.bytes >= keyIndexStep || sum.trimmed || x.index.AwaitsEntry(uint64(sum.last)) {
 		x.bytes = 0
 		x.update.wakeUp()
 	}
@@ -135,7 +136,7 @@ func (x *keyIndexer) halt() {
 // whatever the outcome is.
 func (r *Replica) indexBeforeEviction(to record.Offset) {
 	if x := r.keys.indexer.Load(); x != nil {
-		_ = x.CatchUp(r.stopCtx, to)
+		_ = x.index.CatchUp(r.stopCtx, to)
 	}
 }
 
@@ -144,9 +145,9 @@ func (r *Replica) closeKeyIndex(ctx context.Context) {
 	if x := r.keys.indexer.Swap(nil); x != nil {
 		x.halt()
 		if r.failure.Load() == nil {
-			_ = x.Save(ctx) // otherwise the next start reads those records again
+			_ = x.index.Save(ctx) // otherwise the next start reads those records again
 		}
-		x.Close()
+		x.index.Close()
 	}
 }
 
@@ -164,7 +165,7 @@ type KeyIndexStatus struct {
 func (r *Replica) KeyIndexStatus() KeyIndexStatus {
 	st := KeyIndexStatus{Enabled: r.settings.Load().KeyIndex}
 	if x := r.keys.indexer.Load(); x != nil && st.Enabled {
-		s := x.Status()
+		s := x.index.Status()
 		st.Ready = s.Ready && x.backlog.Load() < keyBacklogMax
 		st.Next, st.MemoryBytes, st.DiskBytes = s.Next, s.MemoryBytes, s.DiskBytes
 		if err := cmp.Or(x.update.failure.Load(), x.maintain.failure.Load()); err != nil {

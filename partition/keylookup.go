@@ -103,7 +103,7 @@ func (l *keyLookup) each(ctx context.Context, q keyindex.Query, visit keyVisitor
 		}
 		if len(candidates) == 0 {
 			q.Limit = min(4*q.Limit, keyCandidatesMax)
-			if candidates, err = l.x.Find(ctx, q); len(candidates) == 0 {
+			if candidates, err = l.x.index.Find(ctx, q); len(candidates) == 0 {
 				q.From = q.To
 				return q, err
 			}

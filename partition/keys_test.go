@@ -273,7 +273,7 @@ func TestKeyLookupOvertakenByCompaction(t *testing.T) {
 		t.Errorf("the key is at offset %d: %v", last, err)
 	}
 	c.eventually("the index forgets the compacted record", func() bool {
-		found, err := r.keys.indexer.Load().Find(t.Context(),
+		found, err := r.keys.indexer.Load().index.Find(t.Context(),
 			keyindex.Query{Hash: keyindex.Hash([]byte("0")), To: 40, Limit: 1})
 		return err == nil && len(found) == 0
 	})

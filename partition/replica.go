@@ -77,9 +77,9 @@ type Replica struct {
 	eventMu      sync.Mutex    // OnEvent is called under it
 	change       chan struct{} // holds a token while a change of configuration or leadership is under way
 	started      atomic.Bool
-	begins       bool                   // Open has given it the first configuration
-	stall        stall                  // see stalled
-	confirms     *rounds.Rounds[uint64] // of askQuorum
+	begins       bool                // Open has given it the first configuration
+	stall        stall               // see stalled
+	confirms     rounds.Doer[uint64] // of askQuorum
 	haltOnce     sync.Once
 	halted       chan struct{} // closed when raft's goroutines have ended
 	closeOnce    sync.Once

@@ -100,7 +100,7 @@ func (n *Node) barrier(ctx context.Context) (uint64, error) {
 // readIndex finds the last committed command at the leader (Raft dissertation, section 6.4). Concurrent callers share a
 // round, and the running round owns the fields.
 type readIndex struct {
-	*rounds.Rounds[uint64]
+	rounds.Doer[uint64]
 	n       *Node
 	term    uint64 // in which this node has last committed a barrier
 	scanned uint64 // a committed index
@@ -109,7 +109,7 @@ type readIndex struct {
 
 func newReadIndex(n *Node) *readIndex {
 	r := &readIndex{n: n}
-	r.Rounds = rounds.New(attemptTimeout, r.find)
+	r.Doer = rounds.New(attemptTimeout, r.find)
 	return r
 }
 

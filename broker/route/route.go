@@ -60,8 +60,8 @@ type Router struct {
 	Config
 	moves    wake.Notifier
 	moved    atomic.Pointer[time.Time] // of the last Notify
-	syncs    *rounds.Rounds[struct{}]  // of Metadata.Sync
-	allSyncs *rounds.Rounds[struct{}]  // of syncAll
+	syncs    rounds.Doer[struct{}]     // of Metadata.Sync
+	allSyncs rounds.Doer[struct{}]     // of syncAll
 	changing chan struct{}             // is full while a change has its turn: see ChangeWith
 }
 

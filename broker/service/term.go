@@ -64,7 +64,7 @@ type Leadership[T any] struct {
 }
 
 type running[T any] struct {
-	*Term
+	term  *Term // not embedded, or each importing package would compile wrappers of its methods
 	state *T
 	end   func()
 }
@@ -86,7 +86,7 @@ func (l *Leadership[T]) LeaderStart() error {
 		return notCoordinator(l.partition)
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	r := &running[T]{Term: t}
+	r := &running[T]{term: t}
 	panics.Cleanup(func() { r.state, r.end = l.begin(t) }, t.cancel)
 	l.current.Store(r)
 	return nil
@@ -101,16 +101,16 @@ func (l *Leadership[T]) LeaderStop() {
 
 func (l *Leadership[T]) stopCurrent() {
 	if r := l.current.Swap(nil); r != nil {
-		r.cancel()
+		r.term.cancel()
 		r.end()
-		r.wg.Wait()
+		r.term.wg.Wait()
 	}
 }
 
 // Current is the state of the running term; CodeNotCoordinator if there is none, or if it is over.
 func (l *Leadership[T]) Current() (*T, error) {
 	r := l.current.Load()
-	if r == nil || r.Over() {
+	if r == nil || r.term.Over() {
 		return nil, notCoordinator(l.partition)
 	}
 	return r.state, nil

@@ -57,7 +57,7 @@ type Config struct {
 type Topics struct {
 	route    *route.Router
 	cfg      Config
-	troubles *rounds.Rounds[map[api.TopicPartition]string] // what keeps partitions from having a leader
+	troubles rounds.Doer[map[api.TopicPartition]string] // what keeps partitions from having a leader
 
 	allowOffline bool
 }

@@ -27,6 +27,13 @@ type Rounds[T any] struct {
 	stop    context.CancelFunc
 }
 
+// Doer is a *Rounds. Use it for the fields of types that many packages reach: each of them would otherwise compile the
+// methods of Rounds again.
+type Doer[T any] interface {
+	Do(context.Context) (T, error)
+	Close()
+}
+
 type round[T any] struct {
 	done chan struct{} // closed when the rest is set
 	res  T

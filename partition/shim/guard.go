@@ -10,7 +10,7 @@ import (
 // Guard watches what becomes of the entries that raft stores. A raft.LogStore embeds it, tells it of each StoreLogs,
 // and gives its CheckResponse to the transport. The zero value is ready. Any goroutine may call its methods.
 type Guard struct {
-	node   atomic.Pointer[raft.Raft]
+	node   atomic.Value          // a *raft.Raft; each importing package would compile an atomic.Pointer of it again
 	failed atomic.Pointer[error] // of the latest StoreLogs
 }
 
@@ -18,7 +18,10 @@ type Guard struct {
 func (g *Guard) Started(r *raft.Raft) { g.node.Store(r) }
 
 // Node is the raft that uses the log; nil until Started.
-func (g *Guard) Node() *raft.Raft { return g.node.Load() }
+func (g *Guard) Node() *raft.Raft {
+	node, _ := g.node.Load().(*raft.Raft)
+	return node
+}
 
 // Stored is told what came of a StoreLogs. It returns true if raft must not go on: it leads, and the entry of a new
 // configuration could not be stored. A leader of raft uses the configuration all the same. It counts votes by it, takes
@@ -30,7 +33,7 @@ func (g *Guard) Stored(logs []*raft.Log, err error) (mustStop bool) {
 		return false
 	}
 	g.failed.Store(new(err))
-	node := g.node.Load()
+	node := g.Node()
 	isConfiguration := func(l *raft.Log) bool { return l.Type == raft.LogConfiguration }
 	return node != nil && node.State() == raft.Leader && slices.ContainsFunc(logs, isConfiguration)
 }
