@@ -8,23 +8,19 @@ package secrets
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/base/keyring"
-	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
+	"github.com/flotilla-log/flotilla/broker/internal/peers"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
 )
 
-// surveyCallsMax bounds the concurrent calls of one survey.
-const surveyCallsMax = 16
-
-var methodKeys = calls.Method[[]byte, []byte]{Number: peercall.SecretsKeys, Request: calls.Bytes, Response: calls.Bytes}
+// methodKeys has an empty request.
+const methodKeys = peers.JSON[peers.Verbatim, keysOf](peercall.SecretsKeys)
 
 // Config has what a Keeper needs of its broker.
 type Config struct {
@@ -46,8 +42,8 @@ type Keeper struct {
 // New returns a Keeper that answers other brokers.
 func New(r *route.Router, cfg Config) *Keeper {
 	k := &Keeper{route: r, cfg: cfg}
-	methodKeys.Handle(r.Peers, route.Coded(r, func(context.Context, []byte) ([]byte, error) {
-		return json.Marshal(k.local())
+	methodKeys.Handle(r.Peers, route.Coded(r, func(context.Context, peers.Verbatim) (keysOf, error) {
+		return k.local(), nil
 	}))
 	return k
 }
@@ -140,32 +136,21 @@ func (k *Keeper) survey(ctx context.Context, s *metadata.State) []keysOf {
 	}
 	slices.Sort(ids)
 	ids = slices.Compact(ids)
-	ctx, cancel := context.WithTimeout(ctx, k.route.CallTimeout)
-	defer cancel()
 	all := make([]keysOf, len(ids))
-	var g panics.Group
-	g.SetLimit(surveyCallsMax)
+	var others []api.BrokerID
 	for i, id := range ids {
-		g.Go(func() error {
-			all[i] = k.ask(ctx, id)
-			return nil
-		})
+		all[i].broker = id
+		if id == k.route.ID {
+			all[i] = k.local()
+		} else if k.route.Alive(id) {
+			others = append(others, id)
+		}
 	}
-	_ = g.Wait() // no function fails
+	for _, a := range peers.AskAll(ctx, k.route.Peers, methodKeys, others, k.route.CallTimeout, nil) {
+		if a.Err == nil {
+			a.Response.broker, a.Response.answered = a.Broker, true
+			all[slices.Index(ids, a.Broker)] = a.Response
+		}
+	}
 	return all
-}
-
-func (k *Keeper) ask(ctx context.Context, id api.BrokerID) keysOf {
-	if id == k.route.ID {
-		return k.local()
-	}
-	if !k.route.Alive(id) {
-		return keysOf{broker: id}
-	}
-	out := keysOf{broker: id, answered: true}
-	data, err := methodKeys.Call(ctx, k.route.Peers, metadata.ServerAddress(id), nil)
-	if err != nil || json.Unmarshal(data, &out) != nil {
-		return keysOf{broker: id}
-	}
-	return out
 }

@@ -5,12 +5,11 @@ import (
 	"encoding/hex"
 	"maps"
 	"slices"
-	"sync"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
-	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
+	"github.com/flotilla-log/flotilla/broker/internal/peers"
 	"github.com/flotilla-log/flotilla/broker/internal/readers"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
@@ -72,28 +71,20 @@ func (m *Service) ReaderHistory(ctx context.Context, req readers.HistoryRequest)
 	if err != nil || t.Internal || len(t.Partitions) == 0 || m.route.Metadata.Level() < feature.ReaderHistory {
 		return readers.History{}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, m.route.CallTimeout)
-	defer cancel()
 	key, watcher := keyOf(t, req.Kind, req.Name), m.route.Leader(t.Partitions[0])
+	brokers := peers.Select(m.route.Metadata.Latest(), func(id api.BrokerID) bool {
+		return id == m.route.ID || m.host.Reachable(id)
+	})
+	call := func(id api.BrokerID) historyCall {
+		return historyCall{Key: key, Points: req.Points, Watch: id == watcher}
+	}
 	var out readers.History
-	var mu sync.Mutex // guards out
-	var g panics.Group
-	g.SetLimit(callsAtOnce)
-	for id := range m.route.Metadata.Latest().Brokers {
-		if id != m.route.ID && !m.host.Reachable(id) {
+	for _, a := range peers.AskEach(ctx, m.route.Peers, methodHistory, brokers, m.route.CallTimeout, call) {
+		if a.Err != nil {
+			m.route.Logger.Debug("asking a broker for the history of a reader", "broker", a.Broker, "error", a.Err)
 			continue
 		}
-		g.Go(func() error {
-			call := historyCall{Key: key, Points: req.Points, Watch: id == watcher}
-			p, err := methodHistory.Call(ctx, m.route.Peers, metadata.ServerAddress(id), call)
-			mu.Lock()
-			defer mu.Unlock()
-			joinPoints(&out, p)
-			return err
-		})
-	}
-	if err := g.Wait(); err != nil {
-		m.route.Logger.Debug("asking brokers for the history of a reader", "error", err)
+		joinPoints(&out, a.Response)
 	}
 	return out, nil
 }

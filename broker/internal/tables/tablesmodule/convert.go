@@ -1,16 +1,16 @@
 package tablesmodule
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
+	"github.com/flotilla-log/flotilla/broker/internal/peers"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/convert"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/recordschemas"
@@ -31,9 +31,7 @@ const (
 	recordsBytesMax = 64 << 20
 )
 
-// methodConvert carries a convert.Request and a convert.Result as JSON.
-var methodConvert = calls.Method[[]byte, []byte]{Number: peercall.TablesConvert, Request: calls.Bytes,
-	Response: calls.Bytes}
+const methodConvert = peers.JSON[*convert.Request, *convert.Result](peercall.TablesConvert)
 
 // slots has, for each broker ID, a channel with an element for each call that is under way.
 type slots struct{ byBroker sync.Map }
@@ -44,10 +42,6 @@ func (s *slots) of(id api.BrokerID) chan struct{} {
 }
 
 func (m *Module) askToConvert(ctx context.Context, to api.BrokerID, req *convert.Request) (*convert.Result, error) {
-	body, err := json.Marshal(req)
-	if err != nil {
-		return nil, err
-	}
 	slots := m.asking.of(to)
 	select {
 	case slots <- struct{}{}:
@@ -62,27 +56,22 @@ func (m *Module) askToConvert(ctx context.Context, to api.BrokerID, req *convert
 	}
 	ctx, cancel := m.route.Attempt(ctx, tp, to, convertTimeout)
 	defer cancel()
-	body, err = methodConvert.Call(ctx, m.route.Peers, metadata.ServerAddress(to), body)
+	result, err := methodConvert.Call(ctx, m.route.Peers, metadata.ServerAddress(to), req)
 	if err != nil {
 		return nil, err
 	}
-	result := &convert.Result{}
-	if err := json.Unmarshal(body, result); err != nil {
-		return nil, fmt.Errorf("the conversion at broker %d: %w", to, err)
-	}
-	return result, nil
+	return cmp.Or(result, &convert.Result{}), nil
 }
 
-func (m *Module) onConvert(ctx context.Context, body []byte) ([]byte, error) {
+func (m *Module) onConvert(ctx context.Context, req *convert.Request) (*convert.Result, error) {
 	select {
 	case m.serving <- struct{}{}:
 		defer func() { <-m.serving }()
 	default:
 		return nil, api.Errorf(api.CodeThrottled, "broker %d already has %d conversions to do", m.route.ID, servedMax)
 	}
-	req := &convert.Request{}
-	if err := json.Unmarshal(body, req); err != nil {
-		return nil, api.Errorf(api.CodeInvalidRequest, "invalid request to convert records: %w", err)
+	if req == nil {
+		return nil, api.Errorf(api.CodeInvalidRequest, "the request to convert records is empty")
 	}
 	v, err := m.admit(ctx, req)
 	if err != nil {
@@ -106,7 +95,7 @@ func (m *Module) onConvert(ctx context.Context, body []byte) ([]byte, error) {
 	for _, r := range result.Ranges {
 		m.convertedRows.Add(r.Rows)
 	}
-	return json.Marshal(result)
+	return result, nil
 }
 
 // admit repeats the committer's checks, because the committer may be an old one, or have another configuration.
