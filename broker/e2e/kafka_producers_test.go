@@ -12,6 +12,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/proto/record/recordtest"
 )
 
@@ -111,7 +112,7 @@ func TestKafkaProducerResumesOnlyAfterAnUpgrade(t *testing.T) {
 	t.Parallel()
 	c := brokertest.Start(t, brokertest.Options{Tune: func(cfg *broker.Config) {
 		if cfg.ID == 3 {
-			cfg.Version = "cffa6355"
+			cfg.Seams.Levels = feature.Range{Oldest: feature.Oldest, Newest: feature.ResumedProducers - 1}
 		}
 	}})
 	req := api.CreateTopicRequest{Name: "t", Assignment: [][]api.BrokerID{{1}}}
@@ -119,24 +120,17 @@ func TestKafkaProducerResumesOnlyAfterAnUpgrade(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.AwaitPreferred("t")
-	awaitVersion := func(want string) {
-		c.Eventually("broker 1 knows the version of broker 3", func() error {
-			status, err := c.Broker(1).Status(t.Context())
-			for _, b := range status.Brokers {
-				if b.ID == 3 && b.Version == want {
-					return nil
-				}
-			}
-			return fmt.Errorf("brokers %+v, error %v", status.Brokers, err)
-		})
-	}
 	batches := [][]byte{recordtest.Strings([]string{"a"}, recordtest.Producer(7, 0, 5))}
-	awaitVersion("cffa6355")
 	dialKafkaProducer(t, c).produce("t", batches, kerr.UnknownProducerID)
 
 	c.Stop(3)
-	c.Restart(3, func(cfg *broker.Config) { cfg.Version = "test" })
-	awaitVersion("test")
+	c.Restart(3, func(cfg *broker.Config) { cfg.Seams.Levels = feature.Supported() })
+	c.Eventually("the feature level rises", func() error {
+		if level := c.Broker(1).Metadata(nil).Level; level < feature.ResumedProducers {
+			return fmt.Errorf("it is %d", level)
+		}
+		return nil
+	})
 	dialKafkaProducer(t, c).produce("t", batches, nil)
 	wantStored(t, c, "t", "a")
 }

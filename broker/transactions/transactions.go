@@ -19,7 +19,6 @@ package transactions
 import (
 	"context"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -66,7 +65,6 @@ type Transactions struct {
 	registers calls.Batcher[registerRequest, txn.Registration]
 	marks     calls.Batcher[txn.Marker, struct{}]
 	first     firstBatches
-	resumes   atomic.Pointer[resumeCheck]
 	// resolveCursors is set before the replicas open. It may be nil.
 	resolveCursors func(context.Context, *replicas.Replica, txn.Marker) error
 }

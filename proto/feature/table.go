@@ -4,7 +4,7 @@ package feature
 // brokers support.
 const (
 	Oldest = Base
-	Newest = Level(10)
+	Newest = Level(11)
 )
 
 // The table: each feature is the first level that allows it.
@@ -234,6 +234,10 @@ const (
 
 	// Tables: the iceberg.* settings, the state of tables in the catalog, and the call that converts records.
 	Tables Level = 10
+
+	// ResumedProducers: a producer's first batch in a partition may have any sequence number. An older leader assumes
+	// that it has 0. It would take a batch that such a one has overtaken for a duplicate, and acknowledge it unstored.
+	ResumedProducers Level = 11
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.
