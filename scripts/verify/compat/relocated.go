@@ -5,17 +5,7 @@ import "strings"
 // relocated has the present place of each internal package that has moved since the release, and whose types appear in
 // released signatures. Programs cannot import such a package, so its path may change. Its types are still compared.
 // Empty this table at a release.
-var relocated = map[string]string{
-	"broker/internal/frontend/delivery": "broker/internal/server/delivery",
-	"broker/internal/frontend/grpcdoor": "broker/internal/server/grpcdoor",
-	"broker/internal/keyapi":            "broker/internal/keys",
-	"broker/internal/listing":           "broker/internal/ops/listing",
-	"broker/internal/mirror/mirrorapi":  "broker/internal/mirror",
-	"broker/internal/objectstore":       "broker/internal/storage/objectstore",
-	"broker/internal/panics":            "broker/internal/base/panics",
-	"broker/internal/storageapi":        "broker/internal/storage",
-	"broker/internal/tenantapi":         "broker/internal/tenancy/tenantapi",
-}
+var relocated = map[string]string{}
 
 // presentPath returns the import path that a package of the release has today.
 func (r *release) presentPath(released string) string {
