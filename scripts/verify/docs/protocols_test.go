@@ -11,7 +11,7 @@ var sectionHeading = regexp.MustCompile(`(?m)^## .*$`)
 
 // TestProtocolPages checks that all protocol pages have the same sections, and an example for 'make test-examples'.
 func TestProtocolPages(t *testing.T) {
-	want := []string{"## Connect", "## Mapping", "## Differences", "## Limits", "## Security", "## Migrate"}
+	want := []string{"## Connect", "## Differences", "## Mapping", "## Limits", "## Security", "## Migrate"}
 	documents(t, func(path, text string) {
 		if filepath.Dir(path) != filepath.Join(root, "docs", "protocols") {
 			return
