@@ -30,7 +30,7 @@ const ExitCodesHelp = `Exit codes:
   2    usage error: invalid flag, argument, variable or configuration key; nothing was changed
   3    not found: topic, partition, key, group, broker
   4    unavailable: no broker reachable, or timeout; retriable
-  5    conflict with the current state: already exists, group has members, ...
+  5    refused: login failed, permission denied, already exists, group has members, ...
   6    bad data: corrupt log, or rejected input lines
   7    unhealthy (health, cluster status --check, object-store check)
   130  interrupted`
@@ -87,6 +87,9 @@ var exitByCode = map[client.Code]int{
 	client.CodeNoKeyIndex:               ExitUsage,
 	client.CodeUnknownUser:              ExitNotFound,
 	client.CodeUnknownBroker:            ExitNotFound,
+	client.CodeTopicNotAuthorized:       ExitRefused,
+	client.CodeGroupNotAuthorized:       ExitRefused,
+	client.CodeClusterNotAuthorized:     ExitRefused,
 
 	client.CodePreferredLeaderNotAvailable: ExitUnavailable,
 }

@@ -28,6 +28,9 @@ func TestExitCodes(t *testing.T) {
 		{status.Error(codes.Internal, "x"), ExitFailure},
 		{&client.Error{Code: client.CodeUnavailable}, ExitUnavailable},
 		{&client.Error{Code: client.CodeInvalidReplicationFactor}, ExitRefused},
+		{&client.Error{Code: client.CodeTopicNotAuthorized}, ExitRefused},
+		{&client.Error{Code: client.CodeGroupNotAuthorized}, ExitRefused},
+		{&client.Error{Code: client.CodeClusterNotAuthorized}, ExitRefused},
 		{client.ErrDeliveryTimeout, ExitUnavailable},
 	} {
 		if got := ExitCode(c.err); got != c.want {

@@ -91,7 +91,8 @@ func ConsumeCommand(a *cli.App) *cobra.Command {
 	fs.StringVar(&o.instanceID, "instance-id", "",
 		"with --group: instance ID for static membership, which keeps partitions across restarts")
 	fs.StringVar(&o.strategy, "strategy", "",
-		"with --group: range, roundrobin, sticky or cooperative-sticky (the default)")
+		"with --group: range, roundrobin, sticky or cooperative-sticky; with the last or with none, "+
+			"the brokers assign the partitions, and the group reports the strategy uniform")
 	fs.Int32SliceVarP(&o.partitions, "partitions", "p", nil, "only these partitions; not with --group")
 	fs.StringVar(&o.from, "from", "earliest", fromHelp)
 	fs.StringVar(&o.until, "until", "forever", "when to stop: end, count:N or forever")
