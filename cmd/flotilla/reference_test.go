@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -77,7 +76,7 @@ func (m *markdown) command(cmd *cobra.Command) {
 	if cmd.CommandPath() == "flotilla broker" {
 		m.block("See [Broker flags](configuration.md#broker-flags).")
 	} else if cmd.HasAvailableLocalFlags() {
-		m.flags(cmd, false)
+		m.flags(cmd, func(string) bool { return true })
 	}
 	for _, sub := range cmd.Commands() {
 		if sub.IsAvailableCommand() {
@@ -86,24 +85,16 @@ func (m *markdown) command(cmd *cobra.Command) {
 	}
 }
 
-// flags writes a table of the flags that cmd defines. With allForms, it adds each one's variable and file key.
-func (m *markdown) flags(cmd *cobra.Command, allForms bool) {
-	title := "Flag"
-	if allForms {
-		title = "Flag, variable, file key"
-	}
-	m.table(title, "Type", "Default", "Description")
-	options := cli.OptionsOf(cmd)
+// flags writes a table of the flags of cmd for which include returns true.
+func (m *markdown) flags(cmd *cobra.Command, include func(name string) bool) {
+	m.table("Flag", "Type", "Default", "Description")
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if f.Hidden {
+		if f.Hidden || !include(f.Name) {
 			return
 		}
 		name, usage, kind := codeSpan("--"+f.Name), f.Usage, f.Value.Type()
 		if f.Shorthand != "" {
 			name += ", " + codeSpan("-"+f.Shorthand)
-		}
-		if i := slices.IndexFunc(options, func(o cli.Option) bool { return o.Flag == f }); allForms && i >= 0 {
-			name += "<br>" + codeSpan(options[i].Env) + "<br>" + codeSpan(options[i].Key)
 		}
 		if f.Annotations[cli.AnnotationCLIOnly] != nil {
 			usage += " (command line only)"
@@ -132,10 +123,12 @@ func configurationPage(t *testing.T) string {
 	m.block("## Broker flags")
 	m.block("A flag overrides its environment variable, which overrides the configuration file. Select the file with\n" +
 		"`--config` or `FLOTILLA_CONFIG`; it can be YAML, TOML or JSON. Unknown keys and variables are errors.")
+	m.block("Each flag's variable and file key follow from its name. For `--data-dir`, the variable is\n" +
+		"`FLOTILLA_BROKER_DATA_DIR`, and the key is `data-dir` in the section `broker`:")
 	m.fenced("yaml", "broker:\n  id: 1\n  data-dir: /var/lib/flotilla\n  join: [\"10.0.0.1:7072\", \"10.0.0.2:7072\"]")
 	m.block("`--id` and `--data-dir` are required. Write durations as `500ms`, `30s` or `12h`, and sizes in bytes or\n" +
 		"as `64KiB`, `128MiB` or `1GB`.")
-	m.flags(cmd, true)
+	m.brokerFlags(t, cmd)
 	m.topicSettings()
 	m.brokerSettings(t)
 	m.groupSettings()
