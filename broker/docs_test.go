@@ -14,7 +14,7 @@ import (
 func TestDocumentedDefaults(t *testing.T) {
 	cfg := broker.DefaultConfig()
 	for path, phrases := range map[string][]string{
-		"../docs/operations.md": {
+		"../docs/operating/brokers.md": {
 			fmt.Sprintf("`--replace-after` (%d minutes)", cfg.ReplaceAfter/time.Minute),
 			fmt.Sprintf("`--catch-up-bytes-per-second` (%d MiB)", cfg.CatchUpBytesPerSecond>>20),
 		},
