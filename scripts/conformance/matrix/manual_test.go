@@ -63,7 +63,7 @@ This page shows what becomes of each protocol's durable state under each operati
 
 "Yes" means that the operation is accepted, and that the state is as its section describes. For a queue, group or
 subscription, every stored message is then delivered, and no acknowledged message returns. A link leads to the
-exceptions, which may concern only a part of the protocol's state.
+exceptions. If they concern only a part of the protocol's state, the cell names that part.
 `
 
 // page builds Markdown.
@@ -121,18 +121,26 @@ func manual() string {
 	return p.String()
 }
 
-// cell combines the outcomes of a protocol's states.
+// cell combines the outcomes of a protocol's states, and names those with an exception unless all have one.
 func cell(op operation, states []*state) string {
 	var all exception
+	var affected []*state
 	for _, st := range states {
 		e := exceptionFor(op.name, st)
 		all.refusal += e.refusal
 		all.loss += e.loss
+		if e.refusal != "" || e.loss != "" {
+			affected = append(affected, st)
+		}
 	}
 	if all == (exception{}) {
 		return "Yes"
 	}
-	return fmt.Sprintf("[%s](#%s)", all.outcome(), strings.ReplaceAll(strings.ToLower(op.name), " ", "-"))
+	link := fmt.Sprintf("[%s](#%s)", all.outcome(), strings.ReplaceAll(strings.ToLower(op.name), " ", "-"))
+	if len(affected) == len(states) {
+		return link
+	}
+	return link + ": " + names(affected)
 }
 
 func (e exception) outcome() string {

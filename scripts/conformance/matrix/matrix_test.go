@@ -30,8 +30,8 @@ type operation struct {
 
 // operations begins with the slow ones, so that parallel tests end at about the same time.
 var operations = []operation{
-	{"Upgrade", "All state that feature level 9 has is created at that level. The brokers are upgraded one at a " +
-		"time, with the state verified while they differ and after the level has risen.", upgrade},
+	{"Upgrade", "All state that the previous release has is created first. The brokers are upgraded one at a " +
+		"time, with the state verified while they differ and after the upgrade is complete.", upgrade},
 	{"Switchover", "A second cluster mirrors all topics and users, and is promoted with `--switchover`. Clients use " +
 		"it, and then use the first cluster again after a switchover in the other direction.", switchOver},
 	{"Failover", "A second cluster mirrors all topics and users, and catches up. The first cluster is killed, and the " +
