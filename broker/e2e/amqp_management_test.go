@@ -100,6 +100,7 @@ func testDefinitions(m management) {
 	m.want("POST definitions", m.want("GET definitions", "", 200), 204)
 
 	shop := m.want("GET definitions/shop", "", 200)
+	m.want("DELETE vhosts/%2F", "", 401)
 	m.want("DELETE vhosts/shop", "", 204)
 	m.want("POST definitions", shop, 204)
 	m.want("GET definitions/shop", "", 200, shop)

@@ -100,6 +100,7 @@ func TestAMQPProtocol(t *testing.T) {
 	for name, test := range map[string]func(t *testing.T, a, b *wireClient){
 		"bodies": wireBodies, "transactions": wireTransactions, "direct reply-to": wireReplyTo, "prefetch": wirePrefetch,
 		"consumer timeout": wireConsumerTimeout,
+		"delayed messages": wireDelayed,
 		"other protocols":  func(t *testing.T, a, _ *wireClient) { wireOtherProtocols(t, c, a) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -191,6 +192,27 @@ func wireConsumerTimeout(t *testing.T, a, b *wireClient) {
 	wireRefused(t, wireNext(t, closed), amqp091.PreconditionFailed)
 	if !wireNext(t, b.consume("slow", true)).Redelivered {
 		t.Error("the message is not marked as redelivered")
+	}
+}
+
+// wireDelayed shows that a delayed message is routed when it is published.
+func wireDelayed(t *testing.T, a, b *wireClient) {
+	a.declare("delayed")
+	a.must(a.ExchangeDeclare("later", "x-delayed-message", true, false, false, false,
+		amqp091.Table{"x-delayed-type": "fanout"}))
+	publish := func(kind string) {
+		a.must(a.Publish("later", "", true, false, amqp091.Publishing{Type: kind, Headers: amqp091.Table{"x-delay": 300}}))
+	}
+	returns := a.NotifyReturn(make(chan amqp091.Return, 2))
+	publish("unbound")
+	a.must(a.QueueBind("delayed", "", "later", false, nil))
+	publish("bound")
+	a.must(a.QueueUnbind("delayed", "", "later", nil))
+	if r := wireNext(t, returns); r.Type != "unbound" {
+		t.Errorf("%q was returned", r.Type)
+	}
+	if d := wireNext(t, b.consume("delayed", true)); d.Type != "bound" {
+		t.Errorf("%q was delivered", d.Type)
 	}
 }
 

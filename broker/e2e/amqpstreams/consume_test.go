@@ -144,7 +144,7 @@ func testRefusals(s suite) {
 	}
 	_, err = s.tryConsume("refusals", 0)
 	s.refused(err, amqp.PreconditionFailed, hint)
-	for key, value := range table(offset, "soon", "x-stream-partition", 1, "x-stream-filter", 1) {
+	for key, value := range table(offset, "soon", "x-stream-partition", 1, "x-stream-filter", []any{}) {
 		_, err = s.tryConsume("refusals", 1, key, value)
 		s.refused(err, amqp.PreconditionFailed, key)
 	}

@@ -79,7 +79,7 @@ func checkPolicyRoute(g ops.Guard, vhost string, exchange, key any) error {
 // checkMatchedQueues refuses a policy for a subscription to a topic, unless the caller could declare that subscription
 // with arguments. It also checks the policy's routing key at the exchange of each queue that has no key of its own.
 func checkMatchedQueues(g ops.Guard, p Policy) error {
-	pattern, err := regexlimit.Compile(p.Pattern)
+	matches, err := patternMatcher(p.Pattern)
 	if err != nil {
 		return Refuse(PreconditionFailed, "invalid pattern: %v", err)
 	}
@@ -92,7 +92,7 @@ func checkMatchedQueues(g ops.Guard, p Policy) error {
 		q := &d.Queues[i]
 		exchange := q.Arguments["x-dead-letter-exchange"]
 		takesKey := key != nil && exchange != nil && q.Arguments["x-dead-letter-routing-key"] == nil
-		if q.Subscription == "" && !takesKey || !pattern.MatchString(q.Name.Name) {
+		if q.Subscription == "" && !takesKey || !matches(q.Name.Name) {
 			continue
 		}
 		if takesKey {
@@ -108,4 +108,24 @@ func checkMatchedQueues(g ops.Guard, p Policy) error {
 		}
 	}
 	return nil
+}
+
+// patternMatcher compiles the pattern of a policy for one check.
+func patternMatcher(pattern string) (func(name string) bool, error) {
+	include, exclude, err := SplitPattern(pattern)
+	if err != nil {
+		return nil, err
+	}
+	included, err := regexlimit.Compile(include)
+	if err != nil {
+		return nil, err
+	}
+	if exclude == "" {
+		return included.MatchString, nil
+	}
+	excluded, err := regexlimit.Compile(exclude)
+	if err != nil {
+		return nil, err
+	}
+	return func(name string) bool { return included.MatchString(name) && !excluded.MatchString(name) }, nil
 }

@@ -17,7 +17,12 @@ func (p *Publish) Target() string {
 }
 
 // QuotaBytes is what the message counts against a quota.
-func (p *Publish) QuotaBytes() int { return p.Message.Size() }
+func (p *Publish) QuotaBytes() int {
+	if p.RouteOnly {
+		return 0
+	}
+	return p.Message.Size()
+}
 
 // QuotaBytes is what the message counts against a quota.
 func (g *Got) QuotaBytes() int { return g.Size }

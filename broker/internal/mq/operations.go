@@ -83,7 +83,12 @@ var (
 	OpPublish = ops.Declare(Publishing.Publish, &ops.Op{Name: "Publish",
 		Resource: api.ResourceTopic, Permission: api.OpWrite, Authorize: authorizePublish,
 		Tenant: ops.InArg, Quota: ops.ProduceBytes,
-		Routed: func(c *ops.Call) (messages, bytes int) { return 1, c.Arg.(*Publish).QuotaBytes() }})
+		Routed: func(c *ops.Call) (messages, bytes int) {
+			if p := c.Arg.(*Publish); !p.RouteOnly {
+				return 1, p.QuotaBytes()
+			}
+			return 0, 0
+		}})
 	// OpCommitMessages needs no permission of its own: its parts have passed Publish, and Consume or GetMessage.
 	OpCommitMessages = ops.Declare(Committing.CommitMessages, &ops.Op{Name: "CommitMessages",
 		Check: ops.Public, Authorize: authorizeCommit, Tenant: ops.InArg})

@@ -38,12 +38,22 @@ type Publish struct {
 	Sequence  uint64
 	// Transaction, if set, buffers the message for CommitMessages. Publisher is not called.
 	Transaction *Transaction
+	// Route, if set, divides publishing into two calls with the same message. The first has RouteOnly. It fills in Route,
+	// stores nothing, and does not call Publisher. The second stores the message in those queues. Both are authorised.
+	Route     *Route
+	RouteOnly bool
 	// Producer is set by the interceptors. It counts the message for each topic that gets it.
 	Producer ops.Producer
 
 	writer ops.Permissions // see Writer
 	// deniedViaTopics is Checks.Topics. See CheckRouted.
 	deniedViaTopics func() error
+}
+
+// Route has the queues that a message reached when it was routed. Only the implementation of Publishing changes it.
+type Route struct {
+	To  []Destination
+	Via Passage
 }
 
 // SetProducer implements ops.Producing. It keeps the protocol that the front end has set.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/rand"
 	"math"
+	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
@@ -26,6 +27,7 @@ func (ch *channel) consume(r *mq.Reader) error {
 	case tag == "":
 		tag = "amq.ctag-" + rand.Text()
 	}
+	normalizeStreamArguments(arguments)
 	stream, err := mq.ParseStreamOptions(arguments)
 	if err != nil {
 		return err
@@ -60,6 +62,24 @@ func (ch *channel) consume(r *mq.Reader) error {
 		k.resume()
 	})
 	return nil
+}
+
+// normalizeStreamArguments accepts the types that RabbitMQ does. It reads an offset in bytes as text, and ignores
+// filter values that are not strings.
+func normalizeStreamArguments(arguments mq.Table) {
+	if offset, ok := arguments[mq.StreamOffsetHeader].([]byte); ok {
+		arguments[mq.StreamOffsetHeader] = string(offset)
+	}
+	switch filter := arguments[mq.StreamFilterArgument].(type) {
+	case string:
+	case []any:
+		arguments[mq.StreamFilterArgument] = slices.DeleteFunc(filter, func(value any) bool {
+			_, isText := value.(string)
+			return !isText
+		})
+	default:
+		delete(arguments, mq.StreamFilterArgument)
+	}
 }
 
 // consumerPriority reads x-priority from the arguments of basic.consume.

@@ -22,6 +22,9 @@ func appendContentHeader(dst []byte, channel uint16, d *mq.Delivery) []byte {
 		maps.Copy(p.Headers, m.Headers)
 		p.Headers[deliveryCountHeader] = int64(d.Count - 1)
 	}
+	if d.Stream {
+		p.Headers = bytesAsStrings(p.Headers)
+	}
 	e := beginFrame(dst, frameHeader, channel).uint16(basicPublish.class()).uint16(0).uint64(uint64(len(m.Body)))
 	b := mq.AppendProperties(e.b, &p)
 	if excess := len(b) + 1 - len(dst) - frameMax; excess > 0 {
@@ -30,6 +33,20 @@ func appendContentHeader(dst []byte, channel uint16, d *mq.Delivery) []byte {
 	}
 	e.b = b
 	return e.end()
+}
+
+// bytesAsStrings returns headers with long strings in place of byte arrays, as RabbitMQ's streams deliver them.
+func bytesAsStrings(headers mq.Table) mq.Table {
+	out, shared := headers, true
+	for key, value := range headers {
+		if b, ok := value.([]byte); ok {
+			if shared {
+				out, shared = maps.Clone(headers), false
+			}
+			out[key] = string(b)
+		}
+	}
+	return out
 }
 
 // withoutLargest returns headers whose encoding is at least excess bytes shorter. Other protocols allow more headers

@@ -55,6 +55,8 @@ func (b *fakeBroker) Publish(_ context.Context, p mq.Publish) (int, error) {
 	switch key := p.Message.RoutingKey; {
 	case key == "":
 		return 0, nil
+	case p.RouteOnly:
+		return 1, nil
 	case key == "pending" && b.pending != nil:
 		b.pending <- p
 		return 1, nil

@@ -6,6 +6,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/amqp10"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/mqadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
@@ -67,6 +68,15 @@ func (c *conn) logIn(session api.Session, response []byte) (err error) {
 // authenticate checks the user's password, or a JSON web token in its place.
 func (c *conn) authenticate(secret string) (api.Session, error) {
 	return c.server.CheckSecret(c.ctx, c.Host(), c.user, secret)
+}
+
+// mayImpersonate reports whether the client has proved to be a user who may send any user-id.
+func (c *conn) mayImpersonate() bool {
+	if !c.encrypted {
+		return false
+	}
+	me, err := invoke(c, mqadmin.OpIdentify, mqadmin.Users.Identify, c.user)
+	return err == nil && me.Impersonates()
 }
 
 func (c *conn) updateSecret(r *mq.Reader) error {

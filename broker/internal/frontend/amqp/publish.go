@@ -16,6 +16,7 @@ import (
 type incoming struct {
 	message   *mq.Message
 	mandatory bool
+	route     *mq.Route // only in a transaction
 	bodySize  int
 	held      int64 // see conn.hold; 0 until the content header has arrived
 }
@@ -64,7 +65,7 @@ func (ch *channel) receiveHeader(r *mq.Reader) error {
 }
 
 func (c *conn) checkProperties(p *mq.Properties) error {
-	if p.Present&mq.HasUserID != 0 && p.UserID != c.user {
+	if p.Present&mq.HasUserID != 0 && p.UserID != c.user && !c.mayImpersonate() {
 		c.server.ReportForgedUser(c.Caller(c.info.ID), p.UserID)
 		return preconditionFailed.errorf("user_id property set to '%s' but authenticated user was '%s'", p.UserID, c.user)
 	}
@@ -100,8 +101,7 @@ func (ch *channel) receiveBody(part []byte) error {
 	}
 	ch.meter.Add(rate.Published, 1)
 	if ch.incoming = (incoming{}); ch.tx != nil {
-		ch.conn.locked(func() { ch.tx.publishes = append(ch.tx.publishes, in) })
-		return nil
+		return ch.addToTx(in)
 	}
 	defer ch.conn.Release(in.held)
 	return ch.publish(in)
@@ -115,7 +115,7 @@ func (ch *channel) publish(in incoming) error {
 	err := server.Retry(c.ctx, func() (err error) {
 		queues, err = ops.Invoke(c.ctx, c.broker, mq.OpPublish, mq.Publishing.Publish,
 			mq.Publish{VHost: c.vhost, Message: m, Mandatory: in.mandatory, Publisher: ch, Sequence: sequence,
-				Holder: &c.holder, Confirm: ch.confirms != nil})
+				Holder: &c.holder, Confirm: ch.confirms != nil, Route: in.route})
 		return err
 	})
 	switch {

@@ -6,6 +6,9 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
+// destinationBytes is what an uncommitted message is charged for each of its queues.
+const destinationBytes = 64
+
 var errNotTransactional = preconditionFailed.errorf("channel is not transactional")
 
 // transaction holds back a channel's publishes and settlements until the commit.
@@ -24,6 +27,25 @@ func (ch *channel) selectTx(*mq.Reader) error {
 		c.locked(func() { ch.tx = &transaction{} })
 	}
 	return ch.reply(err, false, ch.method(txSelectOK))
+}
+
+// addToTx routes a message and keeps it for the commit. As in RabbitMQ, later changes of bindings do not affect it.
+func (ch *channel) addToTx(in incoming) error {
+	c := ch.conn
+	in.route = new(mq.Route)
+	queues, err := invoke(c, mq.OpPublish, mq.Publishing.Publish,
+		mq.Publish{VHost: c.vhost, Message: in.message, Mandatory: in.mandatory, Route: in.route, RouteOnly: true})
+	routeBytes := int64(queues) * destinationBytes
+	if err == nil {
+		err = c.hold(routeBytes)
+	}
+	if err != nil {
+		c.Release(in.held)
+		return err
+	}
+	in.held += routeBytes
+	c.locked(func() { ch.tx.publishes = append(ch.tx.publishes, in) })
+	return nil
 }
 
 // commit is not atomic. It stores the publishes before the settlements, so a failure in between causes a redelivery

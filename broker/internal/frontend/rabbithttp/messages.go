@@ -42,12 +42,17 @@ func publishMessage(q *request) (any, error) {
 	if m.Properties, err = parseProperties(body.Properties); err != nil {
 		return nil, err
 	}
-	if m.UserID != "" && m.UserID != q.user() {
+	if m.UserID != "" && m.UserID != q.user() && !q.mayImpersonate() {
 		q.server.front.ReportForgedUser(q.in.Caller, m.UserID)
 		return nil, badRequest("user_id is %q, but the user is %q", m.UserID, q.user())
 	}
 	routed, err := q.Admin.Publish(q.ctx, q.vhost, m)
 	return object{"routed": routed}, err
+}
+
+func (q *request) mayImpersonate() bool {
+	me, err := q.Identify(q.ctx, q.user())
+	return err == nil && me.Impersonates()
 }
 
 // connect registers the request as a connection, which can own messages and queues. The caller closes it.
@@ -88,7 +93,7 @@ func getMessages(q *request) (any, error) {
 			payload = payload[:min(int64(len(payload)), int64(body.Truncate))]
 		}
 		o := object{"exchange": m.Exchange, "routing_key": m.RoutingKey, "redelivered": got.Count > 1,
-			"message_count": got.Ready, "properties": propertiesJSON(m.Properties), "payload_bytes": len(m.Body),
+			"message_count": got.Ready, "properties": propertiesJSON(got.Delivery), "payload_bytes": len(m.Body),
 			"payload": payload, "payload_encoding": "base64"}
 		if body.Encoding == "auto" && utf8.Valid(payload) || len(payload) == 0 {
 			o["payload"], o["payload_encoding"] = string(payload), "string"

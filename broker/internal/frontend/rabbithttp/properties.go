@@ -1,6 +1,7 @@
 package rabbithttp
 
 import (
+	"maps"
 	"math"
 	"strconv"
 
@@ -14,6 +15,14 @@ func textProperties(p *mq.Properties) map[string]*string {
 		"reply_to": &p.ReplyTo, "expiration": &p.Expiration, "message_id": &p.MessageID, "type": &p.Type,
 		"user_id": &p.UserID, "app_id": &p.AppID, "cluster_id": &p.ClusterID,
 	}
+}
+
+// presence has the flag of each property that can be present although it is empty or zero.
+var presence = map[string]uint16{
+	"content_type": mq.HasContentType, "content_encoding": mq.HasContentEncoding, "headers": mq.HasHeaders,
+	"delivery_mode": mq.HasDeliveryMode, "priority": mq.HasPriority, "correlation_id": mq.HasCorrelationID,
+	"reply_to": mq.HasReplyTo, "message_id": mq.HasMessageID, "timestamp": mq.HasTimestamp, "type": mq.HasType,
+	"app_id": mq.HasAppID, "cluster_id": mq.HasClusterID,
 }
 
 // parseProperties ignores unknown keys, as RabbitMQ does.
@@ -45,24 +54,35 @@ func parseProperties(t mqadmin.Table) (p mq.Properties, err error) {
 	}
 	p.DeliveryMode, p.Priority = uint8(number("delivery_mode", 2)), uint8(number("priority", math.MaxUint8))
 	p.Timestamp = mq.Timestamp(number("timestamp", math.MaxInt64))
+	for key, flag := range presence {
+		if t[key] != nil {
+			p.Present |= flag
+		}
+	}
 	return p, err
 }
 
-func propertiesJSON(p mq.Properties) object {
+func propertiesJSON(d mq.Delivery) object {
+	p := d.Message.Properties
+	if d.Counted {
+		p.Headers = mq.Table{}
+		maps.Copy(p.Headers, d.Message.Headers)
+		p.Headers["x-delivery-count"] = int64(d.Count - 1)
+	}
 	o := object{}
 	for key, field := range textProperties(&p) {
-		if *field != "" {
+		if *field != "" || p.Present&presence[key] != 0 {
 			o[key] = *field
 		}
 	}
 	for key, n := range map[string]uint64{
 		"delivery_mode": uint64(p.DeliveryMode), "priority": uint64(p.Priority), "timestamp": uint64(p.Timestamp),
 	} {
-		if n != 0 {
+		if n != 0 || p.Present&presence[key] != 0 {
 			o[key] = n
 		}
 	}
-	if len(p.Headers) > 0 {
+	if len(p.Headers) > 0 || p.Present&mq.HasHeaders != 0 {
 		o["headers"] = mqadmin.Table(p.Headers)
 	}
 	return o

@@ -47,6 +47,9 @@ const (
 // Exists reports whether the cluster stores anything for the user.
 func (u User) Exists() bool { return u.HasAccount || u.Password != NoPassword }
 
+// Impersonates reports whether the user may publish with the user-id of another. No other tag includes this one.
+func (u User) Impersonates() bool { return slices.Contains(u.Account.Tags, "impersonator") }
+
 // Translate implements tenancy.Translatable.
 func (u *User) Translate(t *tenancy.Translator) { t.Name(&u.Name) }
 

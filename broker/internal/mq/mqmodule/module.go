@@ -60,7 +60,7 @@ func (m *Module) Open(h *module.Host) {
 	m.dispatcher = dispatch.New(dispatch.Config{Route: h.Route, Directory: withoutStreams{m.topology}, DeadLetters: m,
 		Open: stores.Open, MemoryLimit: h.Memory.Limit})
 	m.publisher = publish.New(publish.Config{Route: h.Route, Directory: m.topology, Homes: m.dispatcher, Log: h.Records,
-		Admit: stores.Admit, Validate: m.validate, AlterTopic: h.Topics.AlterTopic,
+		Admit: stores.Admit, Validate: m.validate, AlterTopic: h.Topics.AlterTopic, Gone: m.topology.Gone,
 		Now: h.Now, MemoryLimit: h.Memory.Limit, Scheduler: m.topology.Scheduler, Authority: h.Authority})
 	m.committer = commit.New(commit.Config{Route: h.Route, Publisher: m.publisher, Log: h.Records,
 		Coordinators: transactions.Internal{Transactions: h.Transactions}, CoordinatorOf: h.Coordinators.Partition,

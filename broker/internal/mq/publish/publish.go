@@ -45,6 +45,8 @@ type Config struct {
 	AlterTopic  func(context.Context, api.AlterTopicRequest) (api.TopicDescription, error)
 	Now         func() time.Time
 	MemoryLimit int64 // of the broker; 0: none
+	// Gone reports whether a queue that routing has returned is known not to exist. It may ask another broker.
+	Gone func(context.Context, *mq.Queue) bool
 	// Validate checks a message against the schema settings of a durable queue's topic.
 	Validate func(ctx context.Context, to mq.Destination, m *mq.Message) error
 	// Scheduler returns the mq.SchedulerQueue of a virtual host, and Authority the ACLs in force, or nil.
@@ -145,16 +147,16 @@ func (s *Service) publish(ctx context.Context, p mq.Publish, mayCross bool) (int
 	if scheduler != nil {
 		p.Message, p.Queue = p.Message.Scheduled(p.Writer().Who), scheduler.Name.Name
 	}
-	routed := p.Message
-	if p.Queue != "" {
-		routed = &mq.Message{RoutingKey: p.Queue}
-	}
-	to, via, err := s.cfg.Directory.Trace(ctx, p.VHost, routed, false, r.first[:0])
+	to, via, err := s.route(ctx, &p, r.first[:0])
 	if err == nil {
 		err = p.CheckRouted(to, via)
 	}
 	if err != nil {
 		return 0, err
+	}
+	if p.RouteOnly {
+		*p.Route = mq.Route{To: slices.Clone(to), Via: via}
+		return len(to), nil
 	}
 	if err := s.place(ctx, p.Message, to, senderOf(p.Holder)); err != nil {
 		return 0, err

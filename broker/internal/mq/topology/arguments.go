@@ -52,6 +52,9 @@ var overflows = []string{"drop-head", "reject-publish", "reject-publish-dlx"}
 var behaviorArguments = strings.Fields(`x-expires x-message-ttl x-dead-letter-exchange x-dead-letter-routing-key
 	x-max-length x-max-length-bytes x-max-priority x-overflow x-single-active-consumer x-delivery-limit`)
 
+// extraArgument is the one of behaviorArguments that a type lacks in RabbitMQ, where an existing queue ignores it.
+var extraArgument = map[string]string{classic: "x-delivery-limit", quorum: "x-max-priority"}
+
 // typeArguments has the arguments of each queue type. A new queue must not have those that only other types have, and a
 // repeated declaration must give the same values.
 var typeArguments = map[string][]string{
@@ -193,6 +196,9 @@ func sameQueue(received mq.QueueDefinition, current *mq.Queue, v *vhost) error {
 		compared = behaviorArguments
 	}
 	for _, key := range compared {
+		if key == extraArgument[current.Type()] && current.Arguments[key] == nil {
+			continue
+		}
 		if !implicit || received.Arguments[key] != nil {
 			err = cmp.Or(err, sameValue(s, key, received.Arguments[key], current.Arguments[key]))
 		}

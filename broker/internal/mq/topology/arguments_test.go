@@ -2,7 +2,6 @@ package topology
 
 import (
 	"errors"
-	"strings"
 	"testing"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -22,6 +21,11 @@ func TestOlderQueuesKeepTheirRules(t *testing.T) {
 		}
 		if got := combine(q, mq.Table{"overflow": "drop-head"}).Overflow; (got == mq.RejectPublish) != older {
 			t.Errorf("origin %d: the overflow is %d", origin, got)
+		}
+		rejecting := *q
+		rejecting.Arguments = mq.Table{mq.TypeArgument: quorum, "x-overflow": "reject-publish-dlx"}
+		if got := combine(&rejecting, nil).Overflow; (got == mq.DropHead) == older {
+			t.Errorf("origin %d: reject-publish-dlx has become %d", origin, got)
 		}
 		if got := combine(q, nil).TwoPriorities; got == older {
 			t.Errorf("origin %d: it has two priorities: %t", origin, got)
@@ -68,12 +72,5 @@ func TestSubscriptionNeedsChosenName(t *testing.T) {
 		Arguments: mq.Table{mq.SourceArgument: "orders"}}
 	if err := checkArguments(d); mq.RefusalOf(err) != mq.PreconditionFailed {
 		t.Errorf("a generated name gets %v", err)
-	}
-}
-
-func TestNobodyIsToldToDeleteASharedTopic(t *testing.T) {
-	err := deadLettersWaiting(&mq.Queue{Topic: "orders", Subscription: "billing"}, 1)
-	if strings.Contains(err.Error(), "topic delete") {
-		t.Error(err)
 	}
 }

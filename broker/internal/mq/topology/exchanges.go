@@ -75,6 +75,8 @@ func (t *Topology) AlterBinding(ctx context.Context, req mq.AlterBinding) (none 
 		switch {
 		case req.Delete && mq.RefusalOf(err) == mq.NotFound, err == nil && t.bound(e.Key) != req.Delete:
 			return t.registry.Barrier(ctx)
+		case req.Delete && mq.RefusalOf(err) == mq.Locked && !t.bound(e.Key):
+			return t.registry.Barrier(ctx)
 		case err != nil:
 			return err
 		case req.Delete:

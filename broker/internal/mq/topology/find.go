@@ -65,6 +65,11 @@ func (t *Topology) find(ctx context.Context, name mq.Name) (queue, error) {
 // together with the refusal.
 func (t *Topology) findDestination(ctx context.Context, name mq.Name) (queue, error) {
 	q, err := t.lookup(ctx, name)
+	if err == nil && q.Queue == nil && isReplyTo(name.Name) {
+		if left := parseName(name); left.Queue != nil && left.Home == t.route.ID {
+			return left, nil // as in RabbitMQ, a reply to a requester that has left is dropped and not returned
+		}
+	}
 	if err == nil && q.Queue == nil && adoptable(name) {
 		if stored := t.topicOf(name.Topic()); t.isPlain(stored) {
 			q, err = t.implicitStream(name, stored)

@@ -56,6 +56,17 @@ func parseName(name mq.Name) queue {
 	return q
 }
 
+// Gone reports whether routing has found a queue by its generated name alone, and the queue's home says that there is
+// no such queue. A home that does not answer may still have it.
+func (t *Topology) Gone(ctx context.Context, q *mq.Queue) bool {
+	remote := !q.Durable && q.Home != t.route.ID
+	if !remote || !strings.HasPrefix(q.Name.Name, mq.GeneratedPrefix) || get(t, t.queues, q.Name).Queue != nil {
+		return false
+	}
+	found, err := ask(ctx, t, methodQueues, q.Home, q.Name)
+	return err == nil && len(found) == 0
+}
+
 func (q queue) localBytes() int64 { return int64(localQueueBytes + q.Arguments.Size()) }
 
 // createLocal creates a volatile queue with a generated name.

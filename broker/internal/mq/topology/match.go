@@ -149,11 +149,19 @@ func headersMatch(arguments, have mq.Table) bool {
 			continue
 		}
 		value, present := have[key]
-		if matched := present && (want == nil || equal(want, value)); matched == anyOf {
+		if matched := present && matchesValue(want, value); matched == anyOf {
 			return anyOf
 		}
 	}
 	return !anyOf
+}
+
+// matchesValue compares one argument with a header. RabbitMQ reads a timestamp in a binding as an integer.
+func matchesValue(want, value any) bool {
+	if seconds, ok := want.(mq.Timestamp); ok && equal(int64(seconds), value) {
+		return true
+	}
+	return want == nil || equal(want, value)
 }
 
 // equal compares table values. Clients differ in the types that they choose for numbers and text.

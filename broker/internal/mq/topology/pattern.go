@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"regexp"
 	"regexp/syntax"
-	"strings"
 	"sync"
 	"weak"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
 const (
-	maxPatternBytes        = 1024
 	maxPatternInstructions = 4096 // repetition counts multiply the size of a compiled pattern
 	// maxKeptSize is the size up to which an expression stays compiled: instructions, times the characters and ends of
 	// ranges in them. Package regexp can store each of these with each instruction.
@@ -30,41 +30,15 @@ func (p pattern) large() bool {
 }
 
 func compilePattern(expr string) (p pattern, err error) {
-	if len(expr) > maxPatternBytes {
-		return p, fmt.Errorf("it exceeds %d bytes", maxPatternBytes)
+	include, exclude, err := mq.SplitPattern(expr)
+	if err == nil && exclude != "" {
+		p.exclude, err = compileBounded(exclude)
 	}
-	if excluded, rest, ok := cutLookahead(expr); ok {
-		if p.exclude, err = compileBounded("^(?:" + excluded + ")"); err != nil {
-			return p, err
-		}
-		expr = "^" + rest
+	if err != nil {
+		return p, err
 	}
-	p.include, err = compileBounded(expr)
+	p.include, err = compileBounded(include)
 	return p, err
-}
-
-// cutLookahead splits ^(?!EXCLUDED)REST. It fails if REST has an alternative that the lookahead does not cover.
-func cutLookahead(expr string) (excluded, rest string, ok bool) {
-	if expr, ok = strings.CutPrefix(expr, "^(?!"); !ok {
-		return "", "", false
-	}
-	end := indexOutside(expr, ')')
-	if end < 0 {
-		return "", "", false
-	}
-	return expr[:end], expr[end+1:], indexOutside(expr[end+1:], '|') < 0
-}
-
-// indexOutside finds the first c that is in no group, class or escape. The text before such a c is a valid expression.
-func indexOutside(expr string, c byte) int {
-	for i := range len(expr) {
-		if expr[i] == c {
-			if _, err := syntax.Parse("(?:"+expr[:i]+")", syntax.Perl); err == nil {
-				return i
-			}
-		}
-	}
-	return -1
 }
 
 // expression is a valid regular expression. A few bytes can compile to hundreds of kilobytes, so the garbage collector
