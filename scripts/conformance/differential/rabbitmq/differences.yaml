@@ -1,4 +1,4 @@
-# The differences from RabbitMQ that Flotilla keeps. The tables in docs/protocols/rabbitmq*.md are generated from them.
+# The differences from RabbitMQ that Flotilla keeps. The tables in the manual are generated from them.
 
 - id: server-properties
   page: rabbitmq.md
@@ -27,6 +27,13 @@
   reason: A leader change is hidden from clients.
   untested: Scenarios stop no brokers.
 
+- id: unanswered-close
+  page: rabbitmq.md
+  subject: A client that does not answer `connection.close`
+  real: The socket stays open for up to 30 s.
+  flotilla: The broker ends its output after 1 s, and accepts input for up to 30 s. The reason stays readable.
+  reason: A client that never answers learns that the connection has ended.
+
 - id: alarm-scope
   page: rabbitmq.md
   subject: Resource alarms
@@ -39,7 +46,7 @@
   page: rabbitmq.md
   subject: >-
     `x-max-priority` on a quorum queue, `x-delivery-limit` on a classic queue
-  real: A new queue gets 406, and an existing one ignores the argument.
+  real: A new queue gets 406.
   flotilla: Both arguments work on both types.
   reason: Applications of earlier releases use them.
 
@@ -49,8 +56,7 @@
     `x-queue-type: undefined`
   real: The text is stored, so it is inequivalent to the default type that it selects.
   flotilla: It is the same as no type.
-  reason: >-
-    RabbitMQ has a bug: such a queue cannot be declared again with its type.
+  reason: Exported definitions have this value, and applications declare the same queues without it.
 
 - id: global-prefetch
   page: rabbitmq.md
@@ -71,17 +77,12 @@
   page: rabbitmq.md
   subject: Consumer timeout
   real: It is 30 minutes by default. A value of 0 closes the channel within a minute.
-  flotilla: There is none by default, or with 0.
+  flotilla: >-
+    There is none by default, or with 0, so a stuck consumer keeps its messages. Set `x-consumer-timeout` or the policy
+    key `consumer-timeout`.
   reason: Earlier releases have no default, and an upgrade must not close the channels of slow consumers.
   untested: RabbitMQ checks timeouts once a minute.
-
-- id: quorum-exclusive-consumer
-  page: rabbitmq.md
-  subject: Exclusive consumers of a quorum queue
-  real: The flag is ignored.
-  flotilla: Other consumers get 403.
-  reason: >-
-    Flotilla is safer here: the consumer gets what it has asked for.
+  clients: TestAMQPProtocol/consumer_timeout in broker/e2e, with amqp091-go. It sets a timeout.
 
 - id: quorum-consumer-count
   page: rabbitmq.md
@@ -90,16 +91,14 @@
     It includes unacknowledged `basic.get` calls and cancelled consumers that hold messages, but no waiting single
     active consumers.
   flotilla: It is the number of consumers.
-  reason: >-
-    RabbitMQ has a bug: it counts the holders of messages.
+  reason: All queue types count consumers alike.
 
 - id: quorum-requeue-order
   page: rabbitmq.md
   subject: Order of requeued messages in a quorum queue
   real: They are redelivered in the order in which they came back.
   flotilla: They keep the order in which they were published.
-  reason: >-
-    Flotilla is safer here: a failure does not reorder messages.
+  reason: A message keeps its place in the log.
 
 - id: moved-to-back
   page: rabbitmq.md
@@ -121,17 +120,7 @@
   subject: Single active consumer
   real: The successor of a cancelled consumer gets new messages at once.
   flotilla: The successor waits up to 2 s for the unacknowledged messages, and gets those that are requeued first.
-  reason: >-
-    Flotilla is safer here: messages stay in order.
-
-- id: exclusive-unbind
-  page: rabbitmq.md
-  subject: >-
-    `queue.unbind` of an exclusive queue
-  real: Any connection may do it.
-  flotilla: Other connections get 405.
-  reason: >-
-    Flotilla is safer here: only the owner changes an exclusive queue.
+  reason: Messages stay in order across the handover.
 
 - id: conditional-deletion
   page: rabbitmq.md
@@ -139,15 +128,16 @@
     `if-empty`, `if-unused`
   real: A quorum queue closes the connection with 540, and a stream is deleted regardless.
   flotilla: They are checked for all types, just before the deletion but not atomically with it.
-  reason: Flotilla is safer here. The queue and the topology are in different Raft groups.
+  reason: A stream is a topic that other protocols may read. The queue and the topology are in different Raft groups.
+  clients: The scenario streams/delete-conditions, with amqp091-go.
 
 - id: deletion-with-dead-letters
   page: rabbitmq.md
   subject: Deleting a queue whose dead letters are waiting
-  real: The dead letters are lost.
-  flotilla: The deletion waits 15 s for them, and then gets 406. Deleting the queue's own topic drops them.
-  reason: >-
-    Flotilla is safer here: it loses no dead letter silently.
+  real: They are dropped at once.
+  flotilla: The deletion waits up to 15 s for them to be stored. It then drops them, and the broker logs a warning.
+  reason: A message that was rejected just before the deletion still reaches its dead-letter queue.
+  untested: Traces do not record durations.
 
 - id: expiry-behind-head
   page: rabbitmq.md
@@ -161,86 +151,58 @@
   subject: An expired message that has overtaken one without a TTL
   real: A classic queue with priorities delivers it.
   flotilla: It is discarded.
-  reason: >-
-    RabbitMQ has a bug: it sets no timer for the new first message.
+  reason: The TTL applies whatever precedes the message.
 
 - id: quorum-length-limit
   page: rabbitmq.md
   subject: >-
     `reject-publish` in a quorum queue
   real: The queue accepts at least one message beyond its limit.
-  flotilla: The limit is exact.
-  reason: >-
-    Flotilla is safer here: the limit holds.
-
-- id: quorum-reject-publish-dlx
-  page: rabbitmq.md
-  subject: >-
-    `reject-publish-dlx` in a quorum queue
-  real: The queue drops its oldest messages instead.
-  flotilla: It works as in a classic queue.
-  reason: >-
-    Flotilla is safer here: it drops no confirmed message.
+  flotilla: The limit is exact, so a publisher gets `basic.nack` sooner.
+  reason: The leader checks the limit before it stores a message.
+  clients: The scenario limits/reject-publish-quorum, with amqp091-go.
 
 - id: new-rejecting-limit
   page: rabbitmq.md
   subject: A new length limit with `reject-publish`
   real: A classic queue is trimmed to the limit.
   flotilla: Nothing is discarded.
-  reason: >-
-    Flotilla is safer here: it drops no confirmed message.
+  reason: With `reject-publish`, a confirmed message stays in every queue type.
 
 - id: full-dead-letter-target
   page: rabbitmq.md
   subject: Dead letters for a full or unavailable queue
   real: They are dropped, unless the strategy is `at-least-once`.
   flotilla: >-
-    Between durable queues, they wait under either strategy. A change of the source queue's leader can store one twice.
-  reason: >-
-    Flotilla is safer here: it drops no confirmed message.
+    Between durable queues, they wait under either strategy, and count towards the source queue's [limit](#limits). A
+    change of that queue's leader can store one twice.
+  reason: Both strategies use one mechanism, which removes a dead letter when it is stored.
+  clients: The scenario deadletters/full-target-classic, with amqp091-go.
 
 - id: dead-letter-bcc
   page: rabbitmq.md
   subject: >-
     `BCC` keys of a dead letter
   real: They route the dead letter too.
-  flotilla: They are not stored.
-  reason: >-
-    Flotilla is safer here: these keys must stay hidden, and Kafka consumers can read all that is stored with a message.
+  flotilla: >-
+    They are not stored, so a queue that only they reach gets no dead letter. Use `CC` or `x-dead-letter-routing-key`.
+  reason: These keys must stay hidden, and Kafka consumers can read all that is stored with a message.
+  clients: The scenario deadletters/cc-classic, with amqp091-go.
 
 - id: quorum-dead-letter-count
   page: rabbitmq.md
   subject: A dead letter from one quorum queue to another
   real: It arrives as redelivered, and its earlier deliveries count towards the limit.
-  flotilla: It is a new message.
-  reason: >-
-    Flotilla is safer here: a retry loop does not exhaust the delivery limit.
-
-- id: transaction-routing
-  page: rabbitmq.md
-  subject: Routing in a transaction
-  real: A message is routed when it is published.
-  flotilla: >-
-    It is routed and authorized at the commit, and stored before the acknowledgements. Neither server commits
-    atomically.
-  reason: >-
-    Flotilla is safer here: an open transaction does not outlast a revoked permission or a removed binding.
+  flotilla: It is a new message without `x-delivery-count`. Count the rounds of a retry loop with `x-death`.
+  reason: Each queue counts its own deliveries.
+  clients: The scenario deadletters/retry-loop-quorum, with amqp091-go.
 
 - id: default-alternate
   page: rabbitmq.md
   subject: The default exchange as an alternate exchange
   real: The message is unroutable.
   flotilla: The message goes to the queue that its routing key names.
-  reason: >-
-    Flotilla is safer here: it does not drop the message.
-
-- id: deleted-generated-queue
-  page: rabbitmq.md
-  subject: >-
-    `mandatory` for a deleted server-named queue
-  real: The message is returned.
-  flotilla: If the queue was on another broker, the message is dropped.
-  reason: Only its own broker knows such a queue, so that declaring it needs no replicated write.
+  reason: The empty name means the default exchange, as it does for dead letters.
 
 - id: consistent-hash
   page: rabbitmq.md
@@ -248,25 +210,26 @@
   real: The queue of a key depends on the order in which the bindings were added.
   flotilla: It depends only on the set of bindings, so keys go to other queues than in RabbitMQ.
   reason: All brokers must agree without a shared ring.
+  clients: The scenario exchanges/consistent-hash-placement, with amqp091-go.
 
 - id: local-random
   page: rabbitmq.md
   subject: >-
     `x-local-random`
-  real: It chooses among the queues on the publisher's node.
-  flotilla: It chooses among all bound queues.
+  real: It chooses among the queues on the publisher's node. Binding a quorum queue gets 406.
+  flotilla: It chooses among all bound queues, of any type.
   reason: Leaders of durable queues move between brokers. A message must not become unroutable when one has moved.
-  untested: RabbitMQ runs as one node.
 
 - id: delayed-messages
   page: rabbitmq.md
   subject: Delayed messages
   real: The plugin keeps them in the exchange, and routes them when they are due.
   flotilla: >-
-    They are routed when they are published, and wait in their queues. They count as `messages_delayed` in the
-    management API, and make `if-empty` fail.
+    They are routed when they are published, so bind the queues first. They wait in their queues, count as
+    `messages_delayed` in the management API, and make `if-empty` fail.
   reason: An exchange stores nothing, so the queues replicate them.
   untested: RabbitMQ's packages do not include the plugin.
+  clients: TestAMQPProtocol/delayed_messages in broker/e2e, with amqp091-go.
 
 - id: policy-patterns
   page: rabbitmq.md
@@ -274,25 +237,15 @@
   real: Patterns are PCRE, and policies apply to all queues.
   flotilla: >-
     Patterns are RE2, with an optional leading `^(?!...)`. Policies do not apply to SQS, Pub/Sub or key-ordered queues.
-  reason: >-
-    Flotilla is safer here: matching takes linear time, and a broad pattern does not discard another protocol's
-    messages.
-
-- id: default-vhost
-  page: rabbitmq.md
-  subject: Virtual host `/`
-  real: It can be deleted.
-  flotilla: It cannot be deleted.
-  reason: It holds the other protocols' queues.
-  untested: The scenarios with MQTT need it.
+  reason: Matching takes linear time, and a broad pattern does not discard another protocol's messages.
+  clients: The scenario policies/definitions, over HTTP.
 
 - id: mqtt-qos
   page: rabbitmq.md
   subject: A transient message to an MQTT subscriber
   real: It has QoS 0.
   flotilla: It has QoS 1, unless the subscription has QoS 0.
-  reason: >-
-    Flotilla is safer here: the confirmed message is replicated, and reaches sessions that are offline.
+  reason: The message is replicated whatever its delivery mode, and reaches sessions that are offline.
 
 - id: mqtt-cc
   page: rabbitmq.md
@@ -300,48 +253,86 @@
     `CC` and `BCC` keys of a message to `amq.topic`
   real: Their MQTT subscribers get the message under the name of the routing key.
   flotilla: They reach no MQTT subscriber.
-  reason: >-
-    RabbitMQ has a bug: the topic does not match the subscriber's filter, which MQTT forbids.
+  reason: MQTT subscribers read one stored copy, and select it by its topic.
+  clients: The scenario mqtt/cc, with amqp091-go and Paho.
+
+- id: transaction-deleted-queue
+  page: rabbitmq.md
+  subject: A queue that is deleted between a publish and its commit
+  real: >-
+    The commit gets 506. If the queue was declared again, a quorum queue gets the message, and a classic one causes 406.
+  flotilla: >-
+    The commit gets 406. A queue that was declared again gets the message if a route leads to it. The copy for a
+    server-named queue is dropped.
+  reason: All queue types follow one rule, and only the channel is affected.
+
+- id: header-types
+  page: rabbitmq.md
+  subject: Values in a `headers` exchange
+  real: Equal timestamps do not match. Values within an array or a table match only if their types are the same.
+  flotilla: Equal timestamps match. Nested values are compared like others.
+  reason: Clients differ in the types that they choose for numbers.
+
+- id: second-hash-binding
+  page: rabbitmq.md
+  subject: Two bindings of one queue to an `x-consistent-hash` exchange
+  real: The queue gets no messages once the first is removed.
+  flotilla: The other binding still applies.
+  reason: The choice depends only on the bindings that exist.
 
 - id: stream-offsets
   page: rabbitmq-streams.md
   subject: An offset beyond the end
   real: The consumer skips all messages up to that offset.
   flotilla: The consumer begins at the end.
-  reason: >-
-    Flotilla is safer here: an offset from before a migration skips no new messages.
+  reason: Offsets begin at 0 after a migration, so a stored offset would skip new messages.
+  clients: The scenario streams/offsets, with amqp091-go.
 
 - id: stream-invalid-offset
   page: rabbitmq-streams.md
   subject: A malformed `x-stream-offset`
   real: The connection is closed with 541.
   flotilla: The channel is closed with 406.
-  reason: >-
-    RabbitMQ has a bug: its parser crashes.
+  reason: Other invalid arguments get 406 too.
 
 - id: stream-consumer-count
   page: rabbitmq-streams.md
   subject: Consumer count in `queue.declare-ok`
   real: It is always 0.
   flotilla: It is the number of consumers.
-  reason: >-
-    RabbitMQ has a bug: it does not count them.
+  reason: All queue types count consumers alike.
 
 - id: stream-nested-headers
   page: rabbitmq-streams.md
   subject: Headers with an array or a table
   real: They are dropped, unless the name begins with `x-`.
   flotilla: They are kept.
-  reason: >-
-    Flotilla is safer here: it stores the whole message.
+  reason: Streams and queues store messages in the same format.
+
+- id: stream-default-type
+  page: rabbitmq-streams.md
+  subject: >-
+    `stream` as the default queue type of a virtual host
+  real: It is accepted.
+  flotilla: It gets status 400. Declare each stream with `x-queue-type`.
+  reason: The ACLs that a declaration needs depend on whether it names a stream.
+  clients: The scenario streams/stream-as-default-type, over HTTP.
+
+- id: default-vhost
+  page: rabbitmq-management.md
+  subject: Virtual host `/`
+  real: It can be deleted.
+  flotilla: It cannot be deleted.
+  reason: It holds the other protocols' queues.
+  untested: The scenarios with MQTT need it.
+  clients: TestManagementAPI in broker/e2e, over HTTP.
 
 - id: management-statistics
   page: rabbitmq-management.md
   subject: Counts
   real: They are samples.
   flotilla: They are current.
-  reason: >-
-    Flotilla is safer here: a queue that is reported as empty has no messages from the last seconds.
+  reason: Each request asks the queues' leaders.
   untested: Samples differ from run to run.
 
 - id: management-fields
@@ -361,8 +352,7 @@
     `get` with `ack_requeue_true`
   real: It counts as a delivery.
   flotilla: It does not count.
-  reason: >-
-    Flotilla is safer here: looking at a message does not bring it closer to its delivery limit.
+  reason: Looking at a message does not bring it closer to its delivery limit.
 
 - id: management-empty-properties
   page: rabbitmq-management.md
@@ -371,16 +361,14 @@
     `properties` is an empty list.
   flotilla: >-
     `properties` is an empty object.
-  reason: >-
-    RabbitMQ has a bug: the type of the field varies.
+  reason: The field has the same type for all messages.
 
 - id: management-invalid-policies
   page: rabbitmq-management.md
   subject: A policy with an empty definition, or a number as `max-age`
   real: The status is 500.
   flotilla: The status is 400.
-  reason: >-
-    RabbitMQ has a bug: its validation crashes.
+  reason: Other invalid policies get 400 too.
 
 - id: management-monitoring
   page: rabbitmq-management.md
@@ -404,3 +392,12 @@
     An alarm is a full disk. `node-is-quorum-critical` fails while any broker is down or the cluster reports a problem.
   reason: A lack of memory throttles publishers without an alarm, and every broker has replicas of many topics.
   untested: Scenarios stop no brokers.
+
+- id: management-void-header
+  page: rabbitmq-management.md
+  subject: A header without a value
+  real: >-
+    `get` shows it as the string `undefined`.
+  flotilla: >-
+    `get` shows it as `null`.
+  reason: It stays distinct from a string.

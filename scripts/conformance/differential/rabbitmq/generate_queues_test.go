@@ -42,8 +42,10 @@ func (g *generator) declare(name string) *queueModel {
 	if q.singleActive {
 		words = append(words, "x-single-active-consumer=true")
 	}
-	if q.quorum { // it gets no x-overflow (quorum-length-limit, quorum-reject-publish-dlx)
+	if q.quorum { // it rejects no messages (quorum-length-limit)
 		words = append(words, "x-queue-type=quorum", g.maybe(2, fmt.Sprint("x-delivery-limit=", g.IntN(3))),
+			g.maybe(3, "x-overflow="+g.pick("drop-head", "reject-publish-dlx")),
+			g.maybe(3, "x-dead-letter-strategy="+g.pick("at-most-once", "at-least-once")),
 			"consumers=false") // quorum-consumer-count
 	} else {
 		q.exclusive = g.oneIn(8)
@@ -136,18 +138,20 @@ func (g *generator) get() {
 }
 
 // consume gives each consumer of a queue another priority, so that it is certain which of them gets a message. A quorum
-// queue gets one consumer with room for one message (quorum-requeue-order, quorum-exclusive-consumer).
+// queue gets one consumer with room for one message (quorum-requeue-order).
 func (g *generator) consume() {
 	q := g.anyQueue()
 	if q.quorum && len(q.holders) > 0 {
 		return
 	}
 	on, prefetch := g.newChannelFor(q), g.pick("prefetch=1", "prefetch=2", "prefetch=0", "auto-ack=true")
-	exclusive := ""
-	if !q.quorum {
-		exclusive = g.maybe(10, "exclusive=true")
-	} else if prefetch != "auto-ack=true" {
+	exclusive := g.maybe(8, "exclusive=true")
+	if q.quorum && prefetch != "auto-ack=true" {
 		prefetch = "prefetch=1"
+	}
+	if !q.quorum && g.oneIn(4) { // global-prefetch
+		g.add("qos", fmt.Sprint("count=", 1+g.IntN(2)), "global=true", on)
+		prefetch = ""
 	}
 	q.priority = -q.priority
 	if q.priority >= 0 {
@@ -166,6 +170,10 @@ func (g *generator) settle() {
 
 func (g *generator) settleOn(q *queueModel, on string) {
 	verb, requeue := g.pick("ack", "ack", "nack", "nack", "reject", "reject", "recover"), g.maybe(2, "requeue=true")
+	if verb != "recover" && g.oneIn(4) && !slices.Contains(g.transactional, on) {
+		g.transactional = append(g.transactional, on)
+		g.add("tx", "select", on)
+	}
 	switch verb {
 	case "recover":
 		g.add(verb, on)
@@ -173,6 +181,9 @@ func (g *generator) settleOn(q *queueModel, on string) {
 		g.add(verb, g.maybe(2, "last"), g.maybe(3, "multiple=true"), on)
 	default:
 		g.add(verb, g.maybe(2, "last"), g.maybe(3, "multiple=true"), requeue, on)
+	}
+	if slices.Contains(g.transactional, on) {
+		g.add("tx", g.pick("commit", "commit", "rollback"), on)
 	}
 	g.see()
 }

@@ -4,12 +4,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 
 	"github.com/flotilla-log/flotilla/scripts/conformance/differential/harness"
 )
 
-// A generated scenario has these objects:
+// Half of the generated scenarios are those of the type routes. The others have these objects:
 //
 //   - The queues q and r, with random types and arguments.
 //   - The exchanges x and y, with random types and bindings.
@@ -26,6 +25,8 @@ type generator struct {
 	bindings  [][]string
 	messages  int
 	channels  int
+	// transactional has the option on of each channel that settles in transactions.
+	transactional []string
 	// delays and stream say that w and s exist.
 	delays, stream bool
 	// purges says that quorum queues are purged. They then get no high priorities (quorum-priority-phase).
@@ -34,6 +35,11 @@ type generator struct {
 
 func generate(random *rand.Rand) harness.Scenario {
 	g := &generator{Rand: random, exchanges: map[string][]string{}}
+	if g.oneIn(2) {
+		g.stream = g.oneIn(3)
+		(&routes{generator: g}).generate()
+		return harness.Scenario{Steps: g.steps}
+	}
 	g.delays, g.stream, g.purges = g.oneIn(6), g.oneIn(5), g.oneIn(2)
 	g.setUp()
 	actions := []func(){
@@ -110,9 +116,9 @@ func (g *generator) recreateExchange() {
 	g.bind()
 }
 
-// bind uses connection a, which owns the exclusive queues (exclusive-unbind).
+// bind uses connection a, which owns the exclusive queues.
 func (g *generator) bind() {
-	words := []string{g.pick("x", "x", "y"), g.pick("q", "q", "r"), g.pick("a", "a.b", "*", "a.*", "#", "#.b")}
+	words := []string{g.pick("x", "x", "y"), g.pick("q", "q", "r"), g.pick("a", "a.b", g.bindingKey())}
 	if g.stream && g.oneIn(3) {
 		words[1] = "s"
 	} else if g.oneIn(5) {
@@ -162,15 +168,14 @@ func (g *generator) publish() {
 	g.see()
 }
 
-// publishInTransaction changes nothing between the messages and the commit (transaction-routing).
 func (g *generator) publishInTransaction() {
 	words := g.message()
-	if slices.ContainsFunc(words, func(word string) bool { return strings.HasPrefix(word, "to=") }) {
-		return // the exchange may be missing or internal
-	}
 	on := g.newChannel()
 	g.add("tx", "select", on)
 	g.add("publish", append(words, on)...)
+	if g.oneIn(2) {
+		harness.Pick(g.Rand, g.bind, g.unbind, g.recreateExchange, g.policy)()
+	}
 	g.add("tx", g.pick("commit", "commit", "rollback"), on)
 	g.see()
 }

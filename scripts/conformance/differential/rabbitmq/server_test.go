@@ -16,7 +16,7 @@ import (
 func TestDifferential(t *testing.T) {
 	harness.Run(t, harness.Suite{
 		Server: "RabbitMQ", StartReal: startRabbitMQ, StartFlotilla: startFlotilla, Open: open, Generate: generate,
-		GoldenSeeds: 24, Parallel: 16, Migrate: importQueues,
+		GoldenSeeds: 24, Parallel: 16, Migrate: importQueues, Explain: explain,
 	})
 }
 

@@ -100,8 +100,8 @@ var channelVerbs = map[string]func(*channel, harness.Call) ([]string, error){
 var sessionVerbs = map[string]func(*session, harness.Call) []string{
 	"see": (*session).see, "disconnect": (*session).disconnect, "default-vhost": (*session).useDefaultVHost,
 	"server": (*session).describeServer, "alarm": (*session).alarm,
-	"own-user": (*session).useOwnUser,
-	"secured":  (*session).useSecured, "login": (*session).login,
+	"frames": (*session).frames, "own-user": (*session).useOwnUser,
+	"secured": (*session).useSecured, "login": (*session).login,
 	"http": (*session).http, "policy": (*session).policy,
 	"mqtt-subscribe": (*session).subscribeMQTT, "mqtt-publish": (*session).publishMQTT,
 }
