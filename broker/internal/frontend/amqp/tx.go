@@ -6,8 +6,12 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
-// destinationBytes is what an uncommitted message is charged for each of its queues.
-const destinationBytes = 64
+const (
+	// destinationBytes is what an uncommitted message is charged for each of its queues.
+	destinationBytes = 64
+	// queueBytes is what a transaction is charged for the description of a queue, apart from its tables.
+	queueBytes = 1024
+)
 
 var errNotTransactional = preconditionFailed.errorf("channel is not transactional")
 
@@ -15,6 +19,23 @@ var errNotTransactional = preconditionFailed.errorf("channel is not transactiona
 type transaction struct {
 	publishes []incoming
 	settled   []unacked
+	queues    map[*mq.Queue]bool // the descriptions that the routes of publishes refer to
+}
+
+// charge returns the memory that a route adds to the transaction. A route keeps the descriptions of its queues in
+// memory even after they are changed or deleted, so each counts once.
+func (tx *transaction) charge(route *mq.Route) int64 {
+	if tx.queues == nil {
+		tx.queues = map[*mq.Queue]bool{}
+	}
+	size := len(route.To) * destinationBytes
+	for _, d := range route.To {
+		if q := d.Queue; !tx.queues[q] {
+			tx.queues[q] = true
+			size += queueBytes + q.Arguments.Size() + q.Policies.Regular.Size() + q.Policies.Operator.Size()
+		}
+	}
+	return int64(size)
 }
 
 func (ch *channel) selectTx(*mq.Reader) error {
@@ -33,9 +54,9 @@ func (ch *channel) selectTx(*mq.Reader) error {
 func (ch *channel) addToTx(in incoming) error {
 	c := ch.conn
 	in.route = new(mq.Route)
-	queues, err := invoke(c, mq.OpPublish, mq.Publishing.Publish,
+	_, err := invoke(c, mq.OpPublish, mq.Publishing.Publish,
 		mq.Publish{VHost: c.vhost, Message: in.message, Mandatory: in.mandatory, Route: in.route, RouteOnly: true})
-	routeBytes := int64(queues) * destinationBytes
+	routeBytes := ch.tx.charge(in.route)
 	if err == nil {
 		err = c.hold(routeBytes)
 	}
