@@ -24,9 +24,6 @@ func (d *Dispatcher) Consume(ctx context.Context, req mq.Consume) (mq.Consumer, 
 	if err != nil {
 		return nil, err
 	}
-	if req.Managed == nil && ignoresExclusive(q) { // a durable JMS subscription relies on the flag
-		req.Exclusive = false
-	}
 	c := &consumer{phase: joining, info: req.ConsumerInfo, receiver: req.Receiver}
 	if n := d.partitions(q); n > 1 {
 		err = d.registerMerged(ctx, q, n, c)
@@ -37,12 +34,6 @@ func (d *Dispatcher) Consume(ctx context.Context, req mq.Consume) (mq.Consumer, 
 		return nil, err
 	}
 	return c, nil
-}
-
-// ignoresExclusive reports whether a queue admits other consumers beside an exclusive one, as RabbitMQ's quorum queues
-// do. A queue that was declared below feature.QueuePolicies keeps the rule of that level.
-func ignoresExclusive(q *mq.Queue) bool {
-	return q.Type() == mq.QuorumType && q.Origin != mq.OriginUnknown
 }
 
 // registerMerged registers a consumer at the n parts of a queue.

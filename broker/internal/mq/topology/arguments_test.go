@@ -2,6 +2,7 @@ package topology
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -21,11 +22,6 @@ func TestOlderQueuesKeepTheirRules(t *testing.T) {
 		}
 		if got := combine(q, mq.Table{"overflow": "drop-head"}).Overflow; (got == mq.RejectPublish) != older {
 			t.Errorf("origin %d: the overflow is %d", origin, got)
-		}
-		rejecting := *q
-		rejecting.Arguments = mq.Table{mq.TypeArgument: quorum, "x-overflow": "reject-publish-dlx"}
-		if got := combine(&rejecting, nil).Overflow; (got == mq.DropHead) == older {
-			t.Errorf("origin %d: reject-publish-dlx has become %d", origin, got)
 		}
 		if got := combine(q, nil).TwoPriorities; got == older {
 			t.Errorf("origin %d: it has two priorities: %t", origin, got)
@@ -72,5 +68,25 @@ func TestSubscriptionNeedsChosenName(t *testing.T) {
 		Arguments: mq.Table{mq.SourceArgument: "orders"}}
 	if err := checkArguments(d); mq.RefusalOf(err) != mq.PreconditionFailed {
 		t.Errorf("a generated name gets %v", err)
+	}
+}
+
+func TestNobodyIsToldToDeleteASharedTopic(t *testing.T) {
+	err := deadLettersWaiting(&mq.Queue{Topic: "orders", Subscription: "billing"}, 1)
+	if strings.Contains(err.Error(), "topic delete") {
+		t.Error(err)
+	}
+}
+
+// Released brokers reject messages for such a queue, whatever its origin. An upgrade must not make it drop any.
+func TestRejectingQuorumQueueKeepsConfirmedMessages(t *testing.T) {
+	for _, origin := range []mq.Origin{mq.OriginUnknown, mq.OriginCreated, mq.OriginAdopted} {
+		q := &mq.Queue{Origin: origin}
+		q.Durable = true
+		q.Arguments = mq.Table{mq.TypeArgument: quorum, "x-overflow": "reject-publish-dlx",
+			"x-dead-letter-exchange": "dlx", "x-dead-letter-strategy": "at-least-once"}
+		if s := combine(q, nil); s.Overflow != mq.RejectPublishDeadLetter || !s.KeepDeadLetters {
+			t.Errorf("origin %d: the settings are %+v", origin, s)
+		}
 	}
 }

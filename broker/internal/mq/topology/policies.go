@@ -265,9 +265,6 @@ func combine(d *mq.Queue, policy mq.Table) mq.QueueSettings {
 
 // addQuorumRules sets what a quorum queue does with priorities, poison messages, and dead letters without a route.
 func addQuorumRules(s *mq.QueueSettings, q *mq.Queue, policy mq.Table) {
-	if s.Overflow == mq.RejectPublishDeadLetter && !predatesStrictRules(q) { // RabbitMQ's quorum queues lack it
-		s.Overflow = mq.DropHead
-	}
 	strategy := firstText(q.Arguments["x-dead-letter-strategy"], policy["dead-letter-strategy"])
 	atLeastOnce := strategy != nil && *strategy == "at-least-once"
 	s.KeepDeadLetters = atLeastOnce && s.Overflow != mq.DropHead && s.DeadLetterExchange != nil

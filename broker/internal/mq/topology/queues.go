@@ -273,7 +273,7 @@ func (t *Topology) MarkConsumed(ctx context.Context, q *mq.Queue) error {
 	})
 }
 
-// deadLetterWait is how long DeleteQueue waits for the queue's dead letters to be stored. It then drops them.
+// deadLetterWait is how long DeleteQueue waits for the queue's dead letters to be stored, before it refuses.
 const deadLetterWait = 15 * time.Second
 
 // DeleteQueue implements mq.Topology.
@@ -287,7 +287,6 @@ func (t *Topology) DeleteQueue(ctx context.Context, req mq.DeleteQueue) (ready i
 			return err
 		}
 		status := t.cfg.Homes.Statuses(ctx, []*mq.Queue{q.Queue}, req.Owner, false)[0]
-		undelivered := status.Dead > 0 && q.Settings.DeadLetterExchange != nil
 		switch s := (subject{"queue", req.Name}); {
 		case status.Down && (req.IfUnused || req.IfEmpty):
 			return down(req.Name)
@@ -295,10 +294,10 @@ func (t *Topology) DeleteQueue(ctx context.Context, req mq.DeleteQueue) (ready i
 			return mq.Refuse(mq.PreconditionFailed, "%s not empty", s)
 		case req.IfUnused && len(status.Consumers) > 0:
 			return mq.Refuse(mq.PreconditionFailed, "%s in use", s)
-		case undelivered && time.Since(began) < deadLetterWait:
+		case status.Dead > 0 && q.Settings.DeadLetterExchange != nil && time.Since(began) < deadLetterWait:
 			return api.Errorf(api.CodeRequestTimedOut, "%s is still storing dead letters", s)
-		case undelivered && req.IfEmpty:
-			return mq.Refuse(mq.PreconditionFailed, "%s has %d dead letters that no queue has taken", s, status.Dead)
+		case status.Dead > 0 && q.Settings.DeadLetterExchange != nil:
+			return deadLettersWaiting(q.Queue, status.Dead)
 		case q.local && q.Home != t.route.ID:
 			if err := t.askToRegister(ctx, q); err != nil {
 				return err
@@ -307,14 +306,18 @@ func (t *Topology) DeleteQueue(ctx context.Context, req mq.DeleteQueue) (ready i
 		if !q.Stream {
 			ready = status.Ready + status.Delayed
 		}
-		err = t.Remove(ctx, q.Queue)
-		if err == nil && undelivered {
-			t.route.Logger.Warn("deleted a queue with dead letters that no queue has taken",
-				"vhost", req.Name.VHost, "queue", req.Name.Name, "dead_letters", status.Dead)
-		}
-		return err
+		return t.Remove(ctx, q.Queue)
 	})
 	return ready, err
+}
+
+func deadLettersWaiting(q *mq.Queue, n int64) error {
+	advice := "repair their route"
+	if q.Subscription == "" { // the topic of a subscription has other readers
+		advice += ", or delete the queue's topic, which drops them"
+	}
+	return mq.Refuse(mq.PreconditionFailed, "%s has %d dead letters that no queue has taken: %s",
+		subject{"queue", q.Name}, n, advice)
 }
 
 // keepsTopic reports whether a queue's topic outlives it. Programs delete queues by name without knowing what they are.

@@ -84,6 +84,14 @@
   untested: RabbitMQ checks timeouts once a minute.
   clients: TestAMQPProtocol/consumer_timeout in broker/e2e, with amqp091-go. It sets a timeout.
 
+- id: quorum-exclusive-consumer
+  page: rabbitmq.md
+  subject: Exclusive consumers of a quorum queue
+  real: The flag is ignored.
+  flotilla: Other consumers get 403. Omit the flag to share the queue.
+  reason: Earlier releases honour the flag, and an upgrade must not let a second consumer take messages out of order.
+  clients: The scenario consuming/exclusive-consumer-quorum, with amqp091-go.
+
 - id: quorum-consumer-count
   page: rabbitmq.md
   subject: Consumer count of a quorum queue
@@ -135,9 +143,11 @@
   page: rabbitmq.md
   subject: Deleting a queue whose dead letters are waiting
   real: They are dropped at once.
-  flotilla: The deletion waits up to 15 s for them to be stored. It then drops them, and the broker logs a warning.
-  reason: A message that was rejected just before the deletion still reaches its dead-letter queue.
-  untested: Traces do not record durations.
+  flotilla: >-
+    The deletion waits 15 s for them, and then gets 406. Repair their route, or delete the queue's own topic, which
+    drops them.
+  reason: They can include dead letters that RabbitMQ would already have delivered.
+  clients: TestWaitingDeletion in broker/e2e/amqpstreams and the scenario deadletters/at-least-once, with amqp091-go.
 
 - id: expiry-behind-head
   page: rabbitmq.md
@@ -161,6 +171,16 @@
   flotilla: The limit is exact, so a publisher gets `basic.nack` sooner.
   reason: The leader checks the limit before it stores a message.
   clients: The scenario limits/reject-publish-quorum, with amqp091-go.
+
+- id: quorum-reject-publish-dlx
+  page: rabbitmq.md
+  subject: >-
+    `reject-publish-dlx` in a quorum queue
+  real: It acts as `drop-head`.
+  flotilla: >-
+    A full queue nacks and dead-letters new messages. A policy with `overflow: drop-head` gives RabbitMQ's behaviour.
+  reason: Earlier releases do so, and an upgrade must not make a queue discard confirmed messages.
+  clients: The scenario limits/reject-publish-dlx-quorum, with amqp091-go.
 
 - id: new-rejecting-limit
   page: rabbitmq.md

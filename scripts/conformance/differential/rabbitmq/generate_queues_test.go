@@ -43,10 +43,15 @@ func (g *generator) declare(name string) *queueModel {
 		words = append(words, "x-single-active-consumer=true")
 	}
 	if q.quorum { // it rejects no messages (quorum-length-limit)
+		overflow := "reject-publish-dlx"
+		if limit != "" || q.limitedByPolicy { // quorum-reject-publish-dlx
+			overflow = "drop-head"
+		}
 		words = append(words, "x-queue-type=quorum", g.maybe(2, fmt.Sprint("x-delivery-limit=", g.IntN(3))),
-			g.maybe(3, "x-overflow="+g.pick("drop-head", "reject-publish-dlx")),
+			g.maybe(3, "x-overflow="+g.pick("drop-head", overflow)),
 			g.maybe(3, "x-dead-letter-strategy="+g.pick("at-most-once", "at-least-once")),
 			"consumers=false") // quorum-consumer-count
+		q.rejects = slices.Contains(words, "x-overflow=reject-publish-dlx")
 	} else {
 		q.exclusive = g.oneIn(8)
 		q.rejects = g.oneIn(3) && !q.limitedByPolicy
@@ -146,6 +151,9 @@ func (g *generator) consume() {
 	}
 	on, prefetch := g.newChannelFor(q), g.pick("prefetch=1", "prefetch=2", "prefetch=0", "auto-ack=true")
 	exclusive := g.maybe(8, "exclusive=true")
+	if q.quorum { // quorum-exclusive-consumer
+		exclusive = ""
+	}
 	if q.quorum && prefetch != "auto-ack=true" {
 		prefetch = "prefetch=1"
 	}
