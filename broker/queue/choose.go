@@ -194,7 +194,12 @@ func (d *desk) again(log Records, p *pass, free []message) error {
 		p.deal.ev.Gone = append(p.deal.ev.Gone, gone...)
 		if len(found) > 0 {
 			p.deal.measure(&found[0])
-			if p.deal.give(&found[0], m.facts) && m.offset < p.deal.ev.Next { // in a FIFO or fair queue it may be new
+			give := p.deal.give
+			if p.settings.lastDeliveryIsNext(&m) {
+				give = p.deal.giveAlone
+			}
+			given := give(&found[0], m.facts)
+			if given && m.offset < p.deal.ev.Next { // in a FIFO or fair queue it may be new
 				p.deal.open = append(p.deal.open, len(p.deal.ev.Give)-1)
 			}
 		}

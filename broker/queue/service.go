@@ -301,6 +301,8 @@ type TakeRequest struct {
 	Worker   string        // who gets the messages, for Browse
 	OneOfKey bool          // not several with the same key together, in a queue with an order
 	Purge    bool          // the caller discards the messages, so Settings.Paused does not apply
+	// LastAlone asks for a message by itself if it has only one delivery left.
+	LastAlone bool
 
 	picker Picker // see Select
 	search uint64 // identifies the call of Select

@@ -106,13 +106,16 @@ func (q *Queues) takeShared(
 			}
 			if err = e; err == nil && ready > 0 && free > 0 {
 				messages, err = p.Take(ctx, queue.TakeRequest{Group: req.Group, Max: min(req.Max, free),
-					MaxBytes: req.MaxBytes, Lock: lock, Worker: req.Worker, Bound: bound})
+					MaxBytes: req.MaxBytes, Lock: lock, Worker: req.Worker, Bound: bound, LastAlone: true})
 				p.countDeliveries(req.Group, messages)
 			}
 		}
 		if ctx.Err() == nil && err != nil || len(messages) > 0 {
 			got = append(got, api.SharedPartition{TopicPartition: tp, Messages: appendDeliveries(nil, p, messages),
 				Err: q.route.Error(err, &tp)})
+		}
+		if mayBeLastDelivery(messages) {
+			break // a failing record of the next partition would fail this one too
 		}
 		req.Max -= len(messages)
 		for i := range messages {
@@ -126,6 +129,10 @@ func (q *Queues) takeShared(
 		}
 	}
 }
+
+// mayBeLastDelivery reports whether a partition may have delivered a record by itself because of
+// queue.TakeRequest.LastAlone, which applies from the third delivery on.
+func mayBeLastDelivery(messages []queue.Message) bool { return len(messages) == 1 && messages[0].Count >= 3 }
 
 // sharedQueue is a partition that this broker leads, with a share group that has begun in it. synced brings the
 // metadata up to date, and says whether it could.
