@@ -194,10 +194,7 @@ func compile(expr string) (*regexp.Regexp, error) {
 		return nil, api.Errorf(api.CodeInvalidRegexp, "the regular expression has %d bytes; %d are allowed", len(expr),
 			regexBytesMax)
 	}
-	if _, err := regexlimit.Compile(expr); err != nil { // by itself, so that ")(" is none
-		return nil, err
-	}
-	return regexp.Compile("^(?:" + expr + ")$")
+	return regexlimit.CompileWhole(expr)
 }
 
 // consider says whether a heartbeat changes the group, and where its member stands now. whole is the event that

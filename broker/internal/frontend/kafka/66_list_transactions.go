@@ -16,7 +16,7 @@ import (
 
 func (s *service) listTransactions(ctx context.Context, _ *request, req *kmsg.ListTransactionsRequest) reply {
 	resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)
-	pattern, err := regexlimit.Compile("^(?:" + orEmpty(req.TransactionalIDPattern) + ")$")
+	pattern, err := regexlimit.CompileWhole(orEmpty(req.TransactionalIDPattern))
 	if err != nil {
 		resp.ErrorCode = errInvalidRegexp
 		return resp
