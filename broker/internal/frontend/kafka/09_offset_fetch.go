@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -11,6 +12,9 @@ import (
 
 // OffsetFetch, versions 1 to 10. v2: null topics mean all, an error for the whole; v5: leader epoch; v6: flexible; v7:
 // stable offsets only (KIP-447); v8: several groups (KIP-709); v9: members of the newer protocol; v10: topic IDs.
+
+// repetitionsMax bounds the repeated partitions that one request gets answers for. Each can have large metadata.
+const repetitionsMax = 1000
 
 func (s *service) offsetFetch(ctx context.Context, _ *request, req *kmsg.OffsetFetchRequest) reply {
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
@@ -24,6 +28,7 @@ func (s *service) offsetFetch(ctx context.Context, _ *request, req *kmsg.OffsetF
 		count[req.Groups[i].Group]++
 	}
 	names := topicNames{s: s}
+	var repetitions atomic.Int32
 	each(len(req.Groups), func(i int) {
 		g := &req.Groups[i]
 		if err := errTwice(count[g.Group]); err != nil {
@@ -31,7 +36,7 @@ func (s *service) offsetFetch(ctx context.Context, _ *request, req *kmsg.OffsetF
 			resp.Groups[i].Group, resp.Groups[i].ErrorCode = g.Group, codeOf(err, group)
 			return
 		}
-		resp.Groups[i] = s.groupOffsets(ctx, g, req, &names)
+		resp.Groups[i] = s.groupOffsets(ctx, g, req, &names, &repetitions)
 	})
 	return resp
 }
@@ -46,7 +51,7 @@ func (s *service) offsetFetchOne(ctx context.Context, req *kmsg.OffsetFetchReque
 	for _, t := range req.Topics {
 		g.Topics = append(g.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions})
 	}
-	out := s.groupOffsets(ctx, &g, req, &topicNames{s: s})
+	out := s.groupOffsets(ctx, &g, req, &topicNames{s: s}, new(atomic.Int32))
 	resp.ErrorCode = out.ErrorCode
 	for _, t := range out.Topics {
 		rt := kmsg.NewOffsetFetchResponseTopic()
@@ -63,6 +68,7 @@ func (s *service) offsetFetchOne(ctx context.Context, req *kmsg.OffsetFetchReque
 
 func (s *service) groupOffsets(
 	ctx context.Context, in *kmsg.OffsetFetchRequestGroup, req *kmsg.OffsetFetchRequest, names *topicNames,
+	repetitions *atomic.Int32,
 ) (out kmsg.OffsetFetchResponseGroup) {
 	out = kmsg.NewOffsetFetchResponseGroup()
 	out.Group = in.Group
@@ -99,9 +105,13 @@ func (s *service) groupOffsets(
 		for j, p := range t.Partitions {
 			rt.Partitions[j] = noOffset(p, unknown)
 			tp := api.TopicPartition{Topic: name, Partition: p}
+			var repetition int32
+			if seen[tp] {
+				repetition = repetitions.Add(1)
+			}
 			switch {
 			case unknown != errNone:
-			case seen[tp]: // its metadata may be large
+			case repetition > repetitionsMax:
 				rt.Partitions[j].ErrorCode = errInvalidRequest
 			default:
 				seen[tp] = true
