@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -14,13 +16,14 @@ import (
 // created topic in the response; v7: topic IDs. A request has the numbers of partitions and replicas, or names the
 // brokers of each partition.
 
-func (s *service) createTopics(_ context.Context, r *request, req *kmsg.CreateTopicsRequest) reply {
+func (s *service) createTopics(ctx context.Context, r *request, req *kmsg.CreateTopicsRequest) reply {
 	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
 	count := map[string]int{}
 	for _, t := range req.Topics {
 		count[t.Topic]++
 	}
 	req.Topics = onceBy(req.Topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
+	before := s.topicsNamed(slices.Collect(maps.Keys(count)))
 	resp.Topics = changeTopics(s, r, req.TimeoutMillis, len(req.Topics),
 		func(ctx context.Context, i int) kmsg.CreateTopicsResponseTopic {
 			in := &req.Topics[i]
@@ -30,9 +33,24 @@ func (s *service) createTopics(_ context.Context, r *request, req *kmsg.CreateTo
 			d, err := s.createTopic(ctx, in, req.ValidateOnly)
 			return asSpelled(createdTopic(in.Topic, d, err), in)
 		}, func(i int) kmsg.CreateTopicsResponseTopic {
-			return createdTopic(req.Topics[i].Topic, api.TopicDescription{}, api.Errorf(api.CodeRequestTimedOut, tooLate))
+			in := &req.Topics[i]
+			now := s.topicsNamed([]string{in.Topic})[in.Topic]
+			if req.ValidateOnly || len(before[in.Topic].Partitions) > 0 || len(now.Partitions) == 0 {
+				return createdTopic(in.Topic, api.TopicDescription{}, api.Errorf(api.CodeRequestTimedOut, tooLate))
+			}
+			return asSpelled(s.electingTopic(ctx, now), in)
 		})
 	return resp
+}
+
+// electingTopic is the answer for a topic that has been created, and still waits for its leaders when the client's time
+// is up. That is a success, because Kafka does not wait for leaders at all.
+func (s *service) electingTopic(ctx context.Context, t api.TopicMetadata) kmsg.CreateTopicsResponseTopic {
+	settings, err := s.broker.TopicSettings(ctx, t.Name)
+	out := createdTopic(t.Name, api.TopicDescription{ID: t.ID, Settings: settings}, nil)
+	out.NumPartitions, out.ReplicationFactor = int32(len(t.Partitions)), int16(len(t.Partitions[0].Replicas))
+	out.ConfigErrorCode = codeOf(err, admin)
+	return out
 }
 
 func (s *service) createTopic(

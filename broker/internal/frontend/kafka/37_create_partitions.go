@@ -2,6 +2,8 @@ package kafka
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -22,6 +24,7 @@ func (s *service) createPartitions(_ context.Context, r *request, req *kmsg.Crea
 		out.Topic, out.ErrorCode, out.ErrorMessage = req.Topics[i].Topic, code, message
 		return out
 	}
+	before := s.topicsNamed(slices.Collect(maps.Keys(count)))
 	resp.Topics = changeTopics(s, r, req.TimeoutMillis, len(req.Topics),
 		func(ctx context.Context, i int) kmsg.CreatePartitionsResponseTopic {
 			in := &req.Topics[i]
@@ -40,6 +43,13 @@ func (s *service) createPartitions(_ context.Context, r *request, req *kmsg.Crea
 				err = errLeaderless(&d)
 			}
 			return answer(i, codeOf(err, admin), messageOf(err))
-		}, func(i int) kmsg.CreatePartitionsResponseTopic { return answer(i, errRequestTimedOut, text(tooLate)) })
+		}, func(i int) kmsg.CreatePartitionsResponseTopic {
+			in := &req.Topics[i]
+			now := len(s.topicsNamed([]string{in.Topic})[in.Topic].Partitions)
+			if !req.ValidateOnly && now == int(in.Count) && now > len(before[in.Topic].Partitions) {
+				return answer(i, errNone, nil) // only the leaders are missing, for which Kafka does not wait
+			}
+			return answer(i, errRequestTimedOut, text(tooLate))
+		})
 	return resp
 }

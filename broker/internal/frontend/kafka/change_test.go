@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -87,5 +88,56 @@ func TestLeaderlessTopicsAreTold(t *testing.T) {
 	d.Partitions[1].Problem = ""
 	if err := errLeaderless(&d); err != nil {
 		t.Errorf("leaders are being elected: %v", err)
+	}
+}
+
+// slowElections is a broker that adds the partitions of the topic "new" at once, and then waits for their leaders until
+// elected is closed.
+type slowElections struct {
+	*fakeBroker
+	partitions atomic.Int32
+	elected    chan struct{}
+}
+
+func (s *slowElections) Metadata(names []string) api.Metadata {
+	m := s.fakeBroker.Metadata(names)
+	m.Topics = []api.TopicMetadata{{Name: "new", Partitions: make([]api.PartitionMetadata, s.partitions.Load())}}
+	return m
+}
+
+func (s *slowElections) CreateTopic(ctx context.Context, req api.CreateTopicRequest) (api.TopicDescription, error) {
+	return s.CreatePartitions(ctx, api.CreatePartitionsRequest{Total: req.Partitions})
+}
+
+func (s *slowElections) CreatePartitions(
+	_ context.Context, req api.CreatePartitionsRequest,
+) (api.TopicDescription, error) {
+	s.partitions.Store(req.Total)
+	<-s.elected
+	return api.TopicDescription{}, nil
+}
+
+// A request succeeds if only elections outlast it. It does not if the partitions were there before.
+func TestElectionsOutlastTheRequest(t *testing.T) {
+	b := &slowElections{fakeBroker: newFake(), elected: make(chan struct{})}
+	defer close(b.elected)
+	_, addr := serve(t, b, Options{})
+	w := dial(t, addr)
+	create := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 500,
+		Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "new", NumPartitions: 2, ReplicationFactor: 1}}}
+	if r := ask[*kmsg.CreateTopicsResponse](w, create).Topics[0]; r.ErrorCode != errNone || r.NumPartitions != 2 {
+		t.Errorf("creating: %+v", r)
+	}
+	grow := &kmsg.CreatePartitionsRequest{Version: 3, TimeoutMillis: 500,
+		Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "new", Count: 3}}}
+	if r := ask[*kmsg.CreatePartitionsResponse](w, grow).Topics[0]; r.ErrorCode != errNone {
+		t.Errorf("growing: %+v", r)
+	}
+	create.TimeoutMillis, grow.TimeoutMillis = 1, 1
+	if r := ask[*kmsg.CreatePartitionsResponse](w, grow).Topics[0]; r.ErrorCode != errRequestTimedOut {
+		t.Errorf("growing again: %+v", r)
+	}
+	if r := ask[*kmsg.CreateTopicsResponse](w, create).Topics[0]; r.ErrorCode != errRequestTimedOut {
+		t.Errorf("creating again: %+v", r)
 	}
 }
