@@ -16,8 +16,11 @@ type Balancer struct {
 }
 
 // NewBalancer listens on a free loopback port.
-func NewBalancer(backends []string) (*Balancer, error) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+func NewBalancer(backends []string) (*Balancer, error) { return NewBalancerAt("127.0.0.1:0", backends) }
+
+// NewBalancerAt listens on an address.
+func NewBalancerAt(addr string, backends []string) (*Balancer, error) {
+	listener, err := net.Listen("tcp", addr)
 	if err != nil {
 		return nil, err
 	}

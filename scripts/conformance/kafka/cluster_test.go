@@ -37,9 +37,18 @@ func buildBinary(dir string) (string, error) {
 	if given := os.Getenv("FLOTILLA_BINARY"); given != "" {
 		return filepath.Abs(given)
 	}
+	return compile(dir)
+}
+
+// root is the repository's root.
+const root = "../../.."
+
+// compile builds the flotilla command into dir.
+func compile(dir string, flags ...string) (string, error) {
 	out := filepath.Join(dir, "flotilla")
-	cmd := exec.Command(cmp.Or(os.Getenv("GO"), "go"), "build", "-trimpath", "-o", out, "./cmd/flotilla")
-	cmd.Dir, cmd.Env = "../../..", append(os.Environ(), "CGO_ENABLED=0")
+	args := slices.Concat([]string{"build", "-trimpath", "-o", out}, flags, []string{"./cmd/flotilla"})
+	cmd := exec.Command(cmp.Or(os.Getenv("GO"), "go"), args...)
+	cmd.Dir, cmd.Env = root, append(os.Environ(), "CGO_ENABLED=0")
 	if b, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("building flotilla: %w: %s", err, b)
 	}
@@ -69,7 +78,7 @@ func startWith(t testing.TB, l *login, flags ...string) *cluster {
 
 func startConfig(t testing.TB, l *login, cfg procs.Config) *cluster {
 	t.Helper()
-	cfg.Binary, cfg.Brokers, cfg.Kafka = binary, 3, true
+	cfg.Binary, cfg.Brokers, cfg.Kafka = cmp.Or(cfg.Binary, binary), 3, true
 	cfg.Extra = append(cfg.Extra, "--fast-gossip", "--offsets-partitions", "3")
 	p, err := procs.NewCluster(cfg)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/IBM/sarama"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -178,7 +179,7 @@ func survive(t *testing.T, c *cluster, event func(idle []*writer), except ...str
 }
 
 // TestProducersAfterRecreation leaves out franz-go, which never adopts a topic's new ID unless the application purges
-// the topic.
+// the topic (see TestClientsThatGiveUp).
 func TestProducersAfterRecreation(t *testing.T) {
 	c := startCluster(t)
 	survive(t, c, func([]*writer) {
@@ -193,36 +194,120 @@ func TestProducersAfterRecreation(t *testing.T) {
 	}, "franz-go")
 }
 
-// TestProducersAfterEviction overfills the partition's table of producers. Expiry leaves the table in the same state.
+// TestProducersAfterEviction overfills the partition's table of producers.
 func TestProducersAfterEviction(t *testing.T) {
-	const firstID, perRequest, requests = 1 << 50, 1000, 21
 	c := startCluster(t)
 	survive(t, c, func([]*writer) {
-		leader := c.client(t, kgo.MaxVersions(kversion.V3_7_0())).Broker(int(c.leader(t, forgetfulTopic, 0)))
-		for n := range requests {
-			topic := kmsg.ProduceRequestTopic{Topic: forgetfulTopic}
-			for i := range perRequest {
-				b := record.NewBuilder(record.BuilderOptions{ProducerID: firstID + int64(n*perRequest+i)})
-				err := b.Append(record.Record{Timestamp: time.Now().UnixMilli()})
-				batch, buildErr := b.Build()
-				if err := errors.Join(err, buildErr); err != nil {
-					t.Fatal(err)
-				}
-				topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Records: batch})
-			}
-			req := kmsg.NewPtrProduceRequest()
-			req.Topics = append(req.Topics, topic)
-			resp, err := req.RequestWith(testContext(t), leader)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, p := range resp.Topics[0].Partitions {
-				if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-					t.Fatal(err)
-				}
-			}
+		if err := addProducers(t, c, forgetfulTopic, 21); err != nil {
+			t.Fatal(err)
 		}
 	})
+}
+
+// addProducers has thousands of producers write one batch each to a topic. It returns the first refusal.
+func addProducers(t *testing.T, c *cluster, name string, thousands int) error {
+	const firstID, perRequest = 1 << 50, 1000
+	leader := c.client(t, kgo.MaxVersions(kversion.V3_7_0())).Broker(int(c.leader(t, name, 0)))
+	for n := range thousands {
+		topic := kmsg.ProduceRequestTopic{Topic: name}
+		for i := range perRequest {
+			b := record.NewBuilder(record.BuilderOptions{ProducerID: firstID + int64(n*perRequest+i)})
+			err := b.Append(record.Record{Timestamp: time.Now().UnixMilli()})
+			batch, buildErr := b.Build()
+			if err := errors.Join(err, buildErr); err != nil {
+				t.Fatal(err)
+			}
+			topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Records: batch})
+		}
+		req := kmsg.NewPtrProduceRequest()
+		req.Topics = append(req.Topics, topic)
+		resp, err := req.RequestWith(testContext(t), leader)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range resp.Topics[0].Partitions {
+			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// TestProducersAfterExpiry waits until the partition has forgotten the idle producers, and then the others,
+// which have kept writing until then.
+func TestProducersAfterExpiry(t *testing.T) {
+	c := startConfig(t, nil, procs.Config{Binary: buildWithShortExpiry(t)})
+	c.createTopic(t, forgetfulTopic, 1)
+	writers := startWriters(t, c, true)
+	writeStretch(t, c, writers)
+	clock := c.client(t, kgo.DefaultProduceTopic(forgetfulTopic)) // producers expire only while another one writes
+	awaitProducers := func(most int) {
+		eventually(t, "the producers have expired", func() error {
+			if err := clock.ProduceSync(testContext(t), kgo.StringRecord("tick")).FirstErr(); err != nil {
+				return err
+			}
+			described, err := c.adm.DescribeProducers(testContext(t), kadm.TopicsSet{forgetfulTopic: {0: {}}})
+			if n := len(described.SortedProducers()); err == nil && (n == 0 || n > most) {
+				err = fmt.Errorf("the partition knows %d", n)
+			}
+			return err
+		})
+	}
+	stop := keepBusy(t, writers)
+	awaitProducers(1 + len(writers)/2)
+	stop()
+	awaitProducers(1)
+	finishWriters(t, c, writers, false)
+}
+
+// buildWithShortExpiry builds a broker whose producers expire after 3 seconds. The real time is a constant of the state
+// machine.
+func buildWithShortExpiry(t *testing.T) string {
+	const source, week = "partition/producers.go", "7 * 24 * 3600 * 1e9"
+	text, err := os.ReadFile(filepath.Join(root, source))
+	if err != nil || strings.Count(string(text), week) != 1 {
+		t.Fatalf("%s must contain %q once: %v", source, week, err)
+	}
+	dir := t.TempDir()
+	changed, overlay := filepath.Join(dir, "producers.go"), filepath.Join(dir, "overlay.json")
+	err = errors.Join(os.WriteFile(changed, []byte(strings.Replace(string(text), week, "3e9", 1)), 0o600),
+		os.WriteFile(overlay, fmt.Appendf(nil, `{"Replace": {%q: %q}}`, source, changed), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	built, err := compile(dir, "-overlay", overlay)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return built
+}
+
+// TestProducersAfterMirrorFailover promotes a mirror that lacks the producers' last batches. The source's addresses
+// then lead to the target, as after a change in DNS. It leaves out franz-go, because the topic has another ID there.
+func TestProducersAfterMirrorFailover(t *testing.T) {
+	source, target := startCluster(t), startCluster(t)
+	source.createTopic(t, forgetfulTopic, 1)
+	target.command(t, "mirror", "create", "standby", "--source", source.seeds()[0], "--topics", forgetfulTopic)
+	target.leader(t, forgetfulTopic, 0)
+	writers := startWriters(t, source, true, "franz-go")
+	writeStretch(t, target, writers)
+	target.command(t, "mirror", "pause", "standby")
+	writeStretch(t, source, writers)
+	stop := keepBusy(t, writers)
+	for i := range source.seeds() {
+		source.procs.Kill(i)
+	}
+	target.command(t, "mirror", "promote", "standby", "--force", "--yes")
+	for i, addr := range source.seeds() {
+		forwarder, err := procs.NewBalancerAt(addr, target.seeds()[i:i+1])
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(forwarder.Close)
+	}
+	stop()
+	finishWriters(t, target, writers, false)
 }
 
 func TestProducersAfterFailover(t *testing.T) {
@@ -285,7 +370,7 @@ func TestProducersAfterRecovery(t *testing.T) {
 }
 
 // TestProducersAfterOversizedFirstBatch: only the batch that is too large fails. It leaves out kafka-python,
-// whose idempotent producer takes MESSAGE_TOO_LARGE for a fatal error.
+// whose idempotent producer takes MESSAGE_TOO_LARGE for a fatal error (see TestClientsThatGiveUp).
 func TestProducersAfterOversizedFirstBatch(t *testing.T) {
 	c := startCluster(t)
 	c.createTopic(t, forgetfulTopic, 1, "max.message.bytes", fmt.Sprint(oversizedBytes/2))

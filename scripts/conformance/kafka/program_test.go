@@ -256,6 +256,16 @@ func (i installed) test(t *testing.T) {
 	scenario(t, i.client)
 }
 
+// orSkip returns the client's program, or skips the test if it is not there.
+func (i installed) orSkip(t *testing.T) *program {
+	t.Helper()
+	if why := i.reason(); why != "" {
+		note("%s not run with %s: %s", t.Name(), i.name, why)
+		t.Skip(why)
+	}
+	return i.client.(*program)
+}
+
 func confluent() installed {
 	python := cache("python", "bin", "python")
 	return installed{name: "confluent-kafka", step: "python", check: []string{python, "-c", "import confluent_kafka"},

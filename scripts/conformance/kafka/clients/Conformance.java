@@ -20,6 +20,8 @@ public class Conformance {
             case "consume" -> consume(args[1], args[2], args[3], args.length > 4);
             case "copy" -> copy(args[1], args[2], args[3], args[4], args[5]);
             case "share" -> share(args[1], args[2], args[3], args[4].equals("explicit"));
+            case "share-poison" -> sharePoison(args[1], args[2], args[3], args[4]);
+            case "share-hold" -> shareHold(args[1], args[2], args[3]);
             case "seek" -> seek(args[1], args[2], Integer.parseInt(args[3]), args[4], Long.parseLong(args[5]));
             case "admin" -> System.exit(new Operations(args[1], args[2], args[3], args[4]).perform(args[5].split(",")));
             default -> throw new IllegalArgumentException(args[0]);
@@ -146,6 +148,33 @@ public class Conformance {
                 c.commitSync().forEach((tp, e) -> e.ifPresent(why -> failed.add(tp.partition())));
                 accepted.stream().filter(r -> !failed.contains(r.partition())).forEach(Conformance::show);
             }
+        }
+    }
+
+    /** A member of a share group that releases all records of a poll if one has a value, and shows the others. */
+    static void sharePoison(String brokers, String group, String topic, String poison) {
+        var ended = ended();
+        var settings = with(brokers, "group.id", group, "share.acknowledgement.mode", "explicit");
+        try (var c = new KafkaShareConsumer<String, String>(settings)) {
+            c.subscribe(List.of(topic));
+            while (!ended.get()) {
+                var polled = new ArrayList<ConsumerRecord<String, String>>();
+                c.poll(Duration.ofMillis(100)).forEach(polled::add);
+                boolean fails = polled.stream().anyMatch(r -> r.value().equals(poison));
+                polled.forEach(r -> c.acknowledge(r, fails ? AcknowledgeType.RELEASE : AcknowledgeType.ACCEPT));
+                if (!fails) polled.forEach(Conformance::show);
+                c.commitSync();
+            }
+        }
+    }
+
+    /** A member of a share group that shows its first records, and acknowledges them when its input ends. */
+    static void shareHold(String brokers, String group, String topic) throws Exception {
+        try (var c = new KafkaShareConsumer<String, String>(with(brokers, "group.id", group))) {
+            c.subscribe(List.of(topic));
+            c.poll(Duration.ofSeconds(60)).forEach(Conformance::show);
+            System.in.readAllBytes();
+            System.err.println(c.commitSync());
         }
     }
 

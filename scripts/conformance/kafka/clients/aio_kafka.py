@@ -1,4 +1,4 @@
-"""aiokafka: the verbs version and produce of docs/internals/testing.md."""
+"""aiokafka: the verbs version, produce and transact of docs/internals/testing.md."""
 import asyncio
 import sys
 
@@ -26,4 +26,13 @@ async def send_all(brokers, topic, codec):
     require(not failed, failed[:3])
 
 
-main(lambda: "aiokafka " + aiokafka.__version__, produce=lambda *args: asyncio.run(send_all(*args)))
+async def transact(brokers, transactional_id, topic):
+    async with aiokafka.AIOKafkaProducer(bootstrap_servers=brokers, transactional_id=transactional_id) as p:
+        async with p.transaction():
+            while line := await asyncio.to_thread(sys.stdin.readline):
+                key, value = line.rstrip("\n").split(":", 1)
+                await p.send_and_wait(topic, key=key.encode(), value=value.encode())
+
+
+main(lambda: "aiokafka " + aiokafka.__version__, produce=lambda *args: asyncio.run(send_all(*args)),
+     transact=lambda *args: asyncio.run(transact(*args)))

@@ -84,6 +84,16 @@ def copy(brokers, group, transactional_id, source, target):
     c.close()
 
 
+def transact(brokers, transactional_id, topic):
+    p = Producer({**connect(brokers), "transactional.id": transactional_id})
+    p.init_transactions(60)
+    p.begin_transaction()
+    for key, value in records_in():
+        p.produce(topic, key=key, value=value)
+        p.flush(60)
+    p.commit_transaction(60)
+
+
 def rewind(c):
     """Goes back to what is committed."""
     for at in c.committed(c.assignment(), timeout=60):
@@ -201,4 +211,4 @@ def admin(brokers, topic, data, group, *operations):
     })
 
 
-main(version=version, produce=produce, consume=consume, copy=copy, share=share, seek=seek, admin=admin)
+main(version=version, produce=produce, consume=consume, copy=copy, transact=transact, share=share, seek=seek, admin=admin)

@@ -46,6 +46,17 @@ def produce(brokers, topic, codec):
     require(not failed, failed[:3])
 
 
+def sizes(brokers, topic, *lengths):
+    """Sends a record of each length in turn, and prints the outcomes."""
+    p = KafkaProducer(**connect(brokers), enable_idempotence=True)
+    for length in lengths:
+        try:
+            p.send(topic, b"x" * int(length)).get(60)
+            print("acked")
+        except kafka.errors.KafkaError as e:
+            print(type(e).__name__)
+
+
 def display(r):
     show(r.partition, r.offset, r.key.decode(), r.value.decode())
 
@@ -80,6 +91,16 @@ def copy(brokers, group, transactional_id, source, target):
             for at in c.assignment():  # go back to what is committed
                 c.seek(at, c.committed(at) or 0)
     c.close()
+    p.close()
+
+
+def transact(brokers, transactional_id, topic):
+    p = KafkaProducer(**connect(brokers), transactional_id=transactional_id)
+    p.init_transactions()
+    p.begin_transaction()
+    for key, value in records_in():
+        p.send(topic, key=key.encode(), value=value.encode()).get(60)
+    p.commit_transaction()
     p.close()
 
 
@@ -189,4 +210,4 @@ def admin(brokers, topic, data, group, *operations):
     })
 
 
-main(version=version, produce=produce, consume=consume, copy=copy, seek=seek, admin=admin)
+main(version=version, produce=produce, sizes=sizes, consume=consume, copy=copy, transact=transact, seek=seek, admin=admin)

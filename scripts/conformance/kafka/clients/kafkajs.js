@@ -102,6 +102,18 @@ async function copy (brokers, groupId, transactionalId, from, to) {
   await producer.disconnect()
 }
 
+async function transact (brokers, transactionalId, topic) {
+  const producer = connect(brokers).producer({ transactionalId, idempotent: true, maxInFlightRequests: 1 })
+  await producer.connect()
+  const transaction = await producer.transaction()
+  for await (const line of readline.createInterface({ input: process.stdin })) {
+    const [key, value] = line.split(':')
+    await transaction.send({ topic, messages: [{ key, value }] })
+  }
+  await transaction.commit()
+  await producer.disconnect()
+}
+
 // A consumer of kafkajs is always in a group, and seeks once it runs.
 async function seek (brokers, topic, partition, by, at) {
   partition = Number(partition)
@@ -191,6 +203,6 @@ async function admin (brokers, topic, data, groupId, list) {
   if (failed) throw new Error('not all operations worked')
 }
 
-const verbs = { version: async () => console.log('kafkajs ' + require('kafkajs/package.json').version), produce, consume, copy, seek, admin }
+const verbs = { version: async () => console.log('kafkajs ' + require('kafkajs/package.json').version), produce, consume, copy, transact, seek, admin }
 const [verb, ...args] = process.argv.slice(2)
 verbs[verb](...args).then(() => process.exit(0), e => { console.error(e); process.exit(1) })
