@@ -66,8 +66,10 @@ func (s *session) newBatch(records []string) kmsg.RecordBatch {
 		if fault == "offset-delta" {
 			r.OffsetDelta *= 2
 		}
-		if key, value, ok := strings.Cut(s.step.Option("header"), ":"); ok {
-			r.Headers = []kmsg.Header{{Key: key, Value: payload(value)}}
+		for _, option := range s.step.Options() {
+			if key, value, _ := strings.Cut(option[1], ":"); option[0] == "header" {
+				r.Headers = append(r.Headers, kmsg.Header{Key: key, Value: payload(value)})
+			}
 		}
 		r.Length = int32(len(r.AppendTo(nil)) - 1)
 		b.Records = r.AppendTo(b.Records)

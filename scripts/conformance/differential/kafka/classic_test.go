@@ -27,7 +27,7 @@ func (s *session) stepMember() (*member, route) {
 	group, to := s.group(s.step.Arg(0))
 	m := s.member(group, s.step.Arg(1))
 	if instance, ok := s.step.Lookup("instance"); ok {
-		m.instance = nullable(instance)
+		m.instance = nullable(cmp.Or(s.bound[instance], instance))
 	}
 	return m, to
 }

@@ -62,6 +62,21 @@ func (s *session) consumerHeartbeat() []string {
 	return s.withResponses(lines)
 }
 
+// subscribe GROUP MEMBER [TOPIC...] regex=PATTERN joins a new group. The answer is the assignment once the expression is
+// resolved (see the kept difference heartbeat-interval).
+func (s *session) subscribe() []string {
+	m, to := s.stepMember()
+	s.chooseID(m, "consumer")
+	req := &kmsg.ConsumerGroupHeartbeatRequest{Group: m.group, MemberID: m.id, RebalanceTimeoutMillis: longTimeout,
+		SubscribedTopicNames: s.names(s.argsFrom(2)), SubscribedTopicRegex: s.regex(),
+		Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}
+	return s.step.Settle(func() []string {
+		resp, failure := call[*kmsg.ConsumerGroupHeartbeatResponse](s, m.client, to, req)
+		req.MemberEpoch = resp.MemberEpoch
+		return s.answer(resp, failure)
+	})
+}
+
 // awaitTarget gives Flotilla time to compute the assignment that follows from a leave or from a change to a topic (see
 // the kept difference eager-assignment).
 func (s *session) awaitTarget(group string) {

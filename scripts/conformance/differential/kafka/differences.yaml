@@ -1,3 +1,4 @@
+# The tests that "clients" names are in scripts/conformance/kafka.
 - id: acks
   page: kafka.md
   subject: "`acks=1`, `acks=all`, `flush.ms`, `flush.messages`"
@@ -11,8 +12,9 @@
   page: kafka.md
   subject: "`min.insync.replicas`"
   real: Any value is accepted, and the default is 1.
-  flotilla: It is always a majority. Lower values have no effect, and higher ones are refused.
+  flotilla: It is always a majority. Lower values have no effect, and higher ones get `INVALID_CONFIG`.
   reason: Raft commits on a majority.
+  clients: TestRefusedSettings
 
 - id: in-sync-replicas
   page: kafka.md
@@ -26,8 +28,10 @@
   page: kafka.md
   subject: "`unclean.leader.election.enable`"
   real: It can be turned on.
-  flotilla: "`true` is refused."
-  reason: It would lose acknowledged records.
+  flotilla: >-
+    `true` gets `INVALID_CONFIG`.
+  reason: Raft elects only a replica that has all committed records.
+  clients: TestRefusedSettings
 
 - id: leader-epoch
   page: kafka.md
@@ -55,10 +59,11 @@
 - id: message-bytes
   page: kafka.md
   subject: >-
-    `max.message.bytes`
-  real: It can be up to 2 GiB.
-  flotilla: It can be up to 32 MiB.
+    `max.message.bytes`, `max.decompressed.message.bytes`
+  real: They can be up to 2 GiB.
+  flotilla: The first is from 1 KiB to 32 MiB, and the second at least 64 MiB. Other values get `INVALID_CONFIG`.
   reason: A batch is one Raft entry, which is replicated as a whole.
+  clients: TestRefusedSettings
 
 - id: ignored-settings
   page: kafka.md
@@ -106,8 +111,8 @@
   subject: Creating a topic
   real: The answer does not wait for leaders. A Metadata request that creates a topic reports it as unknown.
   flotilla: >-
-    CreateTopics waits up to 10 s for leaders, and creation continues after `REQUEST_TIMED_OUT`. Metadata describes the
-    new topic.
+    CreateTopics waits for leaders for up to 10 s, or until its own timeout, and then succeeds. If a fault keeps a
+    replica from opening, it reports that with `REQUEST_TIMED_OUT`. Metadata describes the new topic.
   reason: Each partition must first elect its leader. After the wait, a client can produce at once.
 
 - id: versions
@@ -135,7 +140,7 @@
     Most get `UNKNOWN_SERVER_ERROR`. An uncompressed batch with gaps is stored, and its offsets then overlap the next
     batch's.
   flotilla: Each is refused with a specific error, in part without the log start offset.
-  reason: "Kafka has a bug: it does not validate them."
+  reason: Every batch is validated before it gets its offsets.
 
 - id: recompression
   page: kafka.md
@@ -152,6 +157,7 @@
   flotilla: It gets `NOT_ENOUGH_REPLICAS`, and is stored when the client sends it again.
   reason: A retry of an earlier batch keeps its place in the order.
   untested: It needs a client that retries. The conformance suite has those.
+  clients: TestProducersAfterRecreation, TestProducersAfterExpiry, TestProducersAfterOversizedFirstBatch
 
 - id: unknown-transactional-producer
   page: kafka.md
@@ -185,22 +191,16 @@
   subject: Produce by a [new producer while memory is short](../reference/limits.md#idempotent-producers)
   real: The number of producers has no limit.
   flotilla: It gets `NOT_ENOUGH_REPLICAS`, with the reason in the message.
-  reason: Clients retry it, and know that the batch is not stored.
+  reason: Producer state has a memory limit. Clients retry within their configured limits.
   untested: It needs thousands of producers.
+  clients: TestProducersWhileMemoryIsShort
 
 - id: max-timestamp
   page: kafka.md
   subject: ListOffsets for the maximum timestamp
   real: It can return a record that DeleteRecords has removed.
   flotilla: It considers only the remaining records.
-  reason: "Kafka has a bug: that offset is out of range."
-
-- id: repeated-partition
-  page: kafka.md
-  subject: OffsetFetch that names a partition twice
-  real: The offset is returned twice.
-  flotilla: The repetition gets `INVALID_REQUEST`.
-  reason: A small request must not cause a huge response.
+  reason: The offset of a removed record cannot be fetched.
 
 - id: negative-offsets
   page: kafka.md
@@ -210,6 +210,7 @@
     -1 deletes the committed offset, and -2 commits the log start offset. Lower values, and all in a transaction, get
     `INVALID_REQUEST`.
   reason: Released versions give -1 and -2 these meanings, so a tool that resets a group with them keeps working.
+  clients: TestNegativeOffsets
 
 - id: offset-retention
   page: kafka.md
@@ -224,14 +225,15 @@
   subject: A group with an empty name
   real: It can have committed offsets, which is deprecated.
   flotilla: FindCoordinator and the offset requests refuse it.
-  reason: Unrelated clients would overwrite each other's offsets.
+  reason: Groups are shared with protocols that require a name.
+  clients: TestRefusedNames
 
 - id: unknown-group
   page: kafka.md
   subject: A member whose group no longer exists, or has returned to the classic protocol
   real: Heartbeats and commits get `GROUP_ID_NOT_FOUND`. OffsetFetch does not check the member.
   flotilla: They get `UNKNOWN_MEMBER_ID` or `ILLEGAL_GENERATION`, and so does OffsetFetch.
-  reason: On these errors the member joins again, instead of failing or reading without an assignment.
+  reason: The coordinator treats a missing group as one without members.
 
 - id: leave-while-syncing
   page: kafka.md
@@ -282,7 +284,7 @@
   subject: A fenced static member of the consumer protocol joins again with its member ID
   real: It gets `UNRELEASED_INSTANCE_ID`.
   flotilla: It joins.
-  reason: "Kafka has a bug: the member is locked out by itself until its session expires."
+  reason: The instance ID already belongs to that member.
 
 - id: uniform-assignor
   page: kafka.md
@@ -297,7 +299,7 @@
   subject: Epochs and generations
   real: The first member epoch is 2. The generation restarts when an empty group changes its protocol.
   flotilla: The first epoch is 1, and the number never falls.
-  reason: Clients are not affected, because they only compare the numbers.
+  reason: One counter serves all protocols. The protocol defines only the order of the numbers.
 
 - id: heartbeat-interval
   page: kafka.md
@@ -332,7 +334,7 @@
 
 - id: superseded-offset
   page: kafka.md
-  subject: A plain commit after a transaction's pending one
+  subject: Another commit after a transaction's pending one
   real: The offset is unstable until the transaction ends.
   flotilla: It is stable at once.
   reason: The later commit wins, so the transaction can no longer change the offset.
@@ -342,7 +344,7 @@
   subject: InitProducerId by a fenced producer that passes its old epoch
   real: It is refused, but aborts its successor's open transaction.
   flotilla: It is refused without any effect.
-  reason: A fenced producer must not disturb the current one.
+  reason: The epoch is checked before the transaction is changed.
 
 - id: pending-offsets
   page: kafka.md
@@ -368,12 +370,13 @@
 
 - id: stale-end
   page: kafka.md
-  subject: EndTxn before version 5
-  real: A delayed request can end the next transaction.
+  subject: EndTxn before version 5, when the coordinator has moved during the transaction
+  real: It is accepted on any connection.
   flotilla: >-
-    The broker closes the connection if it is older than the one that the transaction used, or than the coordinator's
-    term. The client retries.
-  reason: A delayed request must not end the next transaction.
+    The broker closes a connection that is older than the move, or than the one that the transaction used. librdkafka,
+    sarama, kafka-python and aiokafka retry. In kafkajs, `commit()` fails and the transaction stays open.
+  reason: A delayed request on such a connection could end the next transaction.
+  clients: TestCommitOnStaleConnection
 
 - id: empty-partition
   page: kafka.md
@@ -387,14 +390,15 @@
   subject: InitProducerId by the current producer during its transaction
   real: The transaction is aborted, and the state is then `Empty`.
   flotilla: It is aborted, and the state stays `CompleteAbort`.
-  reason: Producers are not affected, because both states allow the next transaction.
+  reason: Both states allow the next transaction.
 
 - id: share-isolation
   page: kafka.md
   subject: "`share.isolation.level`"
   real: It defaults to `read_uncommitted`.
-  flotilla: It defaults to `read_committed`.
-  reason: Workers must not act on records that are later aborted.
+  flotilla: It is always `read_committed`. The other value gets `INVALID_CONFIG`.
+  reason: A share group is a queue subscription, and queues deliver committed records.
+  clients: TestShareIsolation
 
 - id: share-timeouts
   page: kafka.md
@@ -426,10 +430,11 @@
 
 - id: share-acknowledgements
   page: kafka.md
-  subject: Acknowledging a record that the member does not have
+  subject: Acknowledging a record that the member no longer has, as after its lock has expired
   real: It succeeds below the start offset, and gets `INVALID_REQUEST` beyond the last acquired record.
-  flotilla: It always gets `INVALID_RECORD_STATE`.
+  flotilla: It always gets `INVALID_RECORD_STATE`, which the Java client returns in the result of `commitSync`.
   reason: The member learns that its acknowledgement had no effect.
+  clients: TestShareLateAcknowledgement
 
 - id: share-offsets
   page: kafka.md
@@ -445,7 +450,7 @@
   subject: The leader hint in share responses without an error
   real: It is broker 0.
   flotilla: It is -1.
-  reason: "Kafka has a bug: it sends an unset field."
+  reason: The field applies only with an error, and -1 stands for no broker.
 
 - id: replication-throttle
   page: kafka.md
@@ -484,6 +489,28 @@
 - id: later-aborts
   page: kafka.md
   subject: The aborted transactions in a `read_committed` fetch
-  real: The list can include transactions that begin after the last stable offset.
+  real: The list can include transactions that begin after the last record of the response.
   flotilla: It leaves those out.
   reason: The response has none of their records, so a client has no use for them.
+
+- id: share-redelivery
+  page: kafka.md
+  subject: Records that have had half of their deliveries in a share group
+  real: Each delivery has fewer of them, and the last has one.
+  flotilla: They come together until their last delivery, which has one.
+  reason: One delivery by itself is enough to separate a failing record from the others.
+
+- id: name-length
+  page: kafka.md
+  subject: The length of a group ID or transactional ID
+  real: It can be up to 32,767 bytes.
+  flotilla: It can be up to 512 bytes, and 249 for a share group. A longer one gets `INVALID_REQUEST`.
+  reason: Coordinators keep all names in memory.
+  clients: TestRefusedNames
+
+- id: streams-topology
+  page: kafka.md
+  subject: StreamsGroupDescribe soon after a group's first heartbeat
+  real: Internal topics may not have their derived partition counts yet.
+  flotilla: They have them.
+  reason: The counts are stored with the first assignment.

@@ -33,6 +33,9 @@ func explain(d harness.Difference) string {
 		return "superseded-offset"
 	case step.Verb == "fetch" && listsLaterAborts(want, got):
 		return "later-aborts"
+	case step.Verb == "describe-streams" &&
+		partitionCount.ReplaceAllString(want, "") == partitionCount.ReplaceAllString(got, "") && len(want) < len(got):
+		return "streams-topology"
 	case step.Verb == "leave" && strings.HasSuffix(want, " waits") && strings.HasSuffix(got, "=UNKNOWN_MEMBER_ID"):
 		return "leave-while-syncing"
 	case slices.ContainsFunc(d.Steps[:len(d.Steps)-1], resumesFenced):
@@ -45,36 +48,43 @@ func resumesFenced(step harness.Step) bool {
 	return step.Verb == "init" && step.Bool("resume") && strings.Contains(strings.Join(step.Real, " "), "PRODUCER_FENCED")
 }
 
-// supersedes reports whether a plain commit follows a transactional one for the same partition.
+// supersedes reports whether another client's commit follows a transactional one for the same partition.
 func supersedes(steps []harness.Step) bool {
-	pending := map[string]bool{}
+	pending := map[string]string{} // the producer for each partition
 	return slices.ContainsFunc(steps, func(step harness.Step) bool {
 		args := step.Args()
 		if len(args) == 0 {
 			return false
 		}
 		partition, _, _ := strings.Cut(args[len(args)-1], "@")
-		pending[partition] = pending[partition] || step.Verb == "txn-commit"
-		return step.Verb == "commit" && pending[partition]
+		if step.Verb == "txn-commit" {
+			pending[partition] = cmp.Or(pending[partition], args[0])
+			return pending[partition] != args[0]
+		}
+		return step.Verb == "commit" && pending[partition] != ""
 	})
 }
 
 var (
-	abortedList  = regexp.MustCompile(` AbortedTransactions:?(\s*\{[^}]*\})+`)
-	abortedEntry = regexp.MustCompile(`\{ProducerID=\w+(?: FirstOffset=(\d+))?\}`)
-	lastStable   = regexp.MustCompile(`LastStableOffset=(\d+)`)
+	partitionCount = regexp.MustCompile(` NumPartitions=\d+`)
+	abortedList    = regexp.MustCompile(` AbortedTransactions:?(\s*\{[^}]*\})+`)
+	abortedEntry   = regexp.MustCompile(`\{ProducerID=\w+(?: FirstOffset=(\d+))?\}`)
+	recordOffset   = regexp.MustCompile(` (\d+):(?:marker-|(?:null|k|l|""):)`)
 )
 
 // listsLaterAborts reports whether two answers to a fetch from one partition differ only in the aborted transactions
-// that Kafka lists at or after the last stable offset.
+// that Kafka lists behind the last record.
 func listsLaterAborts(want, got string) bool {
-	stable := lastStable.FindAllStringSubmatch(want, -1)
-	if len(stable) != 1 || abortedList.ReplaceAllString(want, "") != abortedList.ReplaceAllString(got, "") {
+	last := int64(-1)
+	for _, offset := range recordOffset.FindAllStringSubmatch(want, -1) {
+		last = number[int64](offset[1])
+	}
+	if abortedList.ReplaceAllString(want, "") != abortedList.ReplaceAllString(got, "") {
 		return false
 	}
 	var earlier []string
 	for _, entry := range abortedEntry.FindAllStringSubmatch(want, -1) {
-		if number[int64](cmp.Or(entry[1], "0")) < number[int64](stable[0][1]) {
+		if number[int64](cmp.Or(entry[1], "0")) <= last {
 			earlier = append(earlier, entry[0])
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 
 	"github.com/flotilla-log/flotilla/scripts/conformance/differential/harness"
 )
@@ -18,8 +19,9 @@ type generator struct {
 // generate makes a scenario about one area. Each area mixes in steps of the others.
 func generate(random *rand.Rand) harness.Scenario {
 	g := &generator{Rand: random}
-	next := harness.Pick(random,
-		g.settings, g.logs, g.logs, g.classicGroups, g.consumerGroups, g.transactions, g.transactions, g.shareGroups)()
+	g.bindNames()
+	next := harness.Pick(random, g.settings, g.logs, g.logs, g.classicGroups, g.consumerGroups, g.transactions,
+		g.transactions, g.shareGroups, g.streamsGroups, g.migration, g.patterns, g.access)()
 	for length := 15 + g.IntN(26); len(g.steps) < length; {
 		next()
 	}
@@ -52,9 +54,10 @@ func (g *generator) records() []string {
 	keyed := g.IntN(6) > 0
 	for range 1 + g.IntN(3) {
 		g.values++
-		word := fmt.Sprint(g.pick("v", "v", "v", "*40"), g.values%10, "@t", g.IntN(50))
+		value := fmt.Sprint(g.pick("v", "v", "v", "*40"), g.values%10)
+		word := fmt.Sprint(g.pick(value, value, value, value, "null", ""), "@t", g.IntN(50))
 		if keyed {
-			word = g.pick("k:", "l:") + word
+			word = g.pick("k:", "k:", "l:", ":") + word
 		}
 		words = append(words, word)
 	}
@@ -62,7 +65,15 @@ func (g *generator) records() []string {
 }
 
 func (g *generator) produce(partition string, options ...string) {
-	g.add("produce", slices.Concat([]string{partition}, g.records(), options)...)
+	g.add("produce", slices.Concat([]string{partition}, g.records(), g.headers(), options)...)
+}
+
+// headers returns up to three headers. Keys can repeat or be empty, and values can be empty or null.
+func (g *generator) headers() (options []string) {
+	for range max(g.IntN(7)-3, 0) {
+		options = append(options, "header="+g.pick("h", "h", "", g.text(idCharacters))+":"+g.pick("v", "", "null", "*200"))
+	}
+	return options
 }
 
 // topicSettings has values that are in the range of both servers (see setting-ranges), and that remove no record within
@@ -163,6 +174,10 @@ func (g *generator) codec() string {
 // read fetches records, or looks up an offset by one of the timestamps.
 func (g *generator) read(timestamps ...string) {
 	isolation := g.maybe(2, "IsolationLevel=1")
+	if g.IntN(4) == 0 {
+		g.add("fetch", g.position(), isolation, "session=true")
+		return
+	}
 	if g.IntN(3) > 0 {
 		g.add("fetch", g.position(), isolation, g.version(4, 17), g.maybe(5, "PartitionMaxBytes=1", "MaxBytes=1", "epoch=1"))
 		return
@@ -185,24 +200,30 @@ func (g *generator) reshape(deleted func()) {
 }
 
 func (g *generator) offsets(member string) {
-	switch g.IntN(7) {
+	switch g.IntN(8) {
 	case 0, 1, 2:
 		g.add("commit", "g", g.position(), member, g.maybe(3, "metadata=m", "LeaderEpoch=0"))
 	case 3, 4:
 		g.add("committed", "g", g.maybe(2, g.partition()), g.maybe(2, "RequireStable=true"), g.version(2, 9))
 	case 5:
 		g.add("uncommit", "g", g.partition())
+	case 6:
+		g.add("init", "o", "x")
+		g.add("txn-commit", "o", "g", g.position(), member, g.maybe(3, "metadata=m"+g.text(idCharacters)))
+		g.add("end", "o", g.pick("commit", "abort"))
+		g.add("committed", "g")
 	default:
-		g.add(g.pick("groups", "delete-group"), "g")
+		g.add(g.pick("groups", "delete-group", "coordinator"), "g")
 	}
 }
 
 func (g *generator) logs() (next func()) {
-	g.add("create", "t", g.maybe(2, "NumPartitions=2"), g.maybe(2, g.setting(recordSettings)))
+	g.add("create", "t", g.maybe(2, "NumPartitions=2"),
+		g.maybe(2, g.setting(recordSettings), g.setting(recordSettings), "message.timestamp.type=LogAppendTime"))
 	return func() {
-		switch g.IntN(14) {
+		switch g.IntN(15) {
 		case 0, 1, 2, 3:
-			g.produce(g.partition(), g.codec(), g.maybe(4, "header=h:v", "header=h:null", "Acks=1", "fault=crc"),
+			g.produce(g.partition(), g.codec(), g.maybe(4, "Acks=1", "fault=crc"),
 				g.version(3, 12))
 		case 4, 5, 6, 7:
 			g.read("-1", "-2", "-4", "-5", "0", "t10", "t30", "t49")
@@ -214,6 +235,8 @@ func (g *generator) logs() (next func()) {
 			g.reshape(func() {})
 		case 11:
 			g.offsets("")
+		case 12:
+			g.add("epoch-end", g.partition(), "epoch=0")
 		default: // a new producer, since a batch behind a refused one is not alike (see unknown-producer)
 			partition := g.partition()
 			g.add("init", "p")
@@ -272,7 +295,8 @@ func (g *generator) consumerGroups() (next func()) {
 		case 7:
 			g.add("beat", "g", name, instances[name], g.pick("MemberEpoch=-1", "MemberEpoch=-1", "MemberEpoch=-2"))
 			other := map[string]string{"a": "b", "b": "a"}[name]
-			g.add("beat", "g", other, "t", instances[other]) // see eager-assignment
+			g.add("beat", "g", other, instances[other]) // see eager-assignment
+			g.add("beat", "g", other, "t", instances[other])
 		case 8, 9:
 			g.add("describe-consumers", "g")
 		case 10:
@@ -281,11 +305,59 @@ func (g *generator) consumerGroups() (next func()) {
 					g.add("beat", "g", name, "t", instances[name])
 				}
 			})
+			g.add("beat", "g", "a", instances["a"]) // see eager-assignment
 			g.add("beat", "g", "a", "t", instances["a"])
 		case 11:
-			g.add("committed", "g", "as="+name, g.maybe(3, "generation=1"))
+			g.add("committed", "g", "as="+name, g.maybe(3, "generation=100")) // see group-epoch
 		default:
 			g.offsets(g.maybe(1, "as="+name, "as="+name, ""))
+		}
+	}
+}
+
+// migration has a classic member stay in a group that a member of the consumer protocol joins.
+func (g *generator) migration() (next func()) {
+	g.add("create", "t", "NumPartitions=2")
+	instance := g.maybe(3, "instance=i")
+	g.add("join", "g", "a", "t", instance)
+	g.add("sync", "g", "a")
+	g.add("beat", "g", "b", "t")
+	return func() {
+		switch g.IntN(7) {
+		case 0:
+			g.add("join", "g", "a", "t", instance)
+			g.add("sync", "g", "a")
+		case 1:
+			g.add("heartbeat", "g", "a")
+		case 2, 3:
+			g.add("beat", "g", "b", "t", g.maybe(3, "u"))
+		case 4:
+			g.add("describe-consumers", "g")
+		default:
+			g.offsets(g.pick("as=a", "as=b"))
+		}
+	}
+}
+
+// streamsGroups has one member, because several assignments to two would be equally balanced.
+func (g *generator) streamsGroups() (next func()) {
+	g.add("replace", "group", "g", "streams.initial.rebalance.delay.ms=0", "streams.assignment.interval.ms=0")
+	g.add("create", "t", "r", "c", "NumPartitions=2")
+	g.add("create", "u", g.pick("NumPartitions=1", "NumPartitions=2"))
+	topology := "t" + g.maybe(2, ",u", ",u,join") + g.maybe(2, ",>r <r", ",>r <r:2") + g.maybe(2, ",+c")
+	join := append(strings.Fields("g a "+topology), g.maybe(2, "endpoint=true"))
+	g.add("streams-beat", join...)
+	return func() {
+		switch g.IntN(7) {
+		case 0, 1:
+			g.add("streams-beat", "g", "a", g.maybe(4, "keep=true"))
+		case 2:
+			g.add("describe-streams", "g")
+		case 3:
+			g.add("streams-beat", "g", "a", "MemberEpoch=-1")
+			g.add("streams-beat", join...)
+		default:
+			g.offsets(g.pick("as=a", "as=a", ""))
 		}
 	}
 }
@@ -338,8 +410,9 @@ func (g *generator) transactions() (next func()) {
 // shareGroups follows the state of the records, so that it acknowledges only those that a member has (see
 // share-acknowledgements). It uses read_committed (see share-isolation) and strict limits (see share-batches).
 func (g *generator) shareGroups() (next func()) {
-	g.add("create", "t", g.maybe(3, "compression.type=lz4"))
-	limit := harness.Pick(g.Rand, 2, 10) // Kafka delivers a record by itself from half of a limit above 2 on
+	g.add("create", "t", g.maybe(3, "compression.type=lz4"), g.maybe(3, "message.timestamp.type=LogAppendTime"))
+	g.add("init", "p", "x")
+	limit := harness.Pick(g.Rand, 2, 10) // see share-redelivery
 	g.add("alter", "group", "g", "share.auto.offset.reset="+g.pick("earliest", "by_duration:PT1H"),
 		fmt.Sprint("share.delivery.count.limit=", limit), "share.isolation.level=read_committed")
 	g.add("produce", "t", "first")
@@ -357,7 +430,11 @@ func (g *generator) shareGroups() (next func()) {
 		switch choice := g.IntN(10); {
 		case choice < 5 && held >= 0:
 			verb := g.pick("accept", "release", "release", "reject", "renew", "gap")
-			g.add("ack", "g", name, "t", fmt.Sprint(verb, ":", held))
+			if verb == "accept" && !available {
+				g.add("acquire", "g", name, "t", fmt.Sprint(verb, ":", held), "MaxWaitMillis=0")
+			} else {
+				g.add("ack", "g", name, "t", fmt.Sprint(verb, ":", held))
+			}
 			if verb == "release" && records[held].deliveries < limit {
 				records[held].holder = ""
 			} else if verb != "renew" {
@@ -373,9 +450,17 @@ func (g *generator) shareGroups() (next func()) {
 		case choice == 8:
 			g.add(g.pick("describe-share", "groups", "delete-group"), "g")
 		default:
-			batch := g.records()
-			g.add("produce", slices.Concat([]string{"t"}, batch, []string{g.codec()})...)
-			records = append(records, make([]record, len(batch))...)
+			batch, by, state := g.records(), g.maybe(3, "by=p"), record{}
+			g.add("produce", slices.Concat([]string{"t"}, batch, g.headers(), []string{g.codec(), by})...)
+			end := g.pick("commit", "abort")
+			if by != "" && end == "abort" {
+				state.holder = "settled"
+			}
+			records = append(records, slices.Repeat([]record{state}, len(batch))...)
+			if by != "" {
+				g.add("end", "p", end)
+				records = append(records, record{holder: "settled"}) // the marker
+			}
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -45,7 +46,11 @@ func (s *session) leaderEpoch(topic string, partition int32) int32 {
 	return -1
 }
 
-// fetch TOPIC/PARTITION[@OFFSET]... [epoch=N]. The request goes to the leader of the first partition.
+// fetchSession has the ID of a fetch session, and the epoch of its next request.
+type fetchSession struct{ id, epoch int32 }
+
+// fetch TOPIC/PARTITION[@OFFSET]... [epoch=N] [session=true]. The request goes to the leader of the first partition.
+// Each partition has its own fetch session, since Flotilla's partitions have different leaders.
 func (s *session) fetch() []string {
 	req := kmsg.NewPtrFetchRequest()
 	for _, word := range s.step.Args() {
@@ -58,7 +63,18 @@ func (s *session) fetch() []string {
 			Partitions: []kmsg.FetchRequestTopicPartition{p}})
 	}
 	t := first(req.Topics)
-	return s.request(s.leader(t.Topic, first(t.Partitions).Partition), req)
+	partition := first(t.Partitions).Partition
+	to, key := s.leader(t.Topic, partition), fmt.Sprint(t.TopicID, partition)
+	if !s.step.Bool("session") {
+		return s.request(to, req)
+	}
+	req.SessionID, req.SessionEpoch = s.fetchSessions[key].id, s.fetchSessions[key].epoch
+	resp, failure := call[*kmsg.FetchResponse](s, "", to, req)
+	delete(s.fetchSessions, key)
+	if resp.SessionID != 0 && len(errorCodes(resp)) == 0 {
+		s.fetchSessions[key] = fetchSession{resp.SessionID, req.SessionEpoch + 1}
+	}
+	return s.answer(resp, failure)
 }
 
 // offset TOPIC/PARTITION TIMESTAMP... [epoch=N]

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net"
@@ -42,7 +43,12 @@ var verbs = map[string]func(*session) []string{
 
 	"streams-beat": (*session).streamsHeartbeat, "describe-streams": (*session).describeStreams,
 
-	"tool": (*session).tool,
+	"grant": (*session).createACL, "acls": (*session).describeACLs, "revoke": (*session).deleteACLs,
+	"quota": (*session).alterQuota, "quotas": (*session).describeQuotas,
+
+	"pipeline": (*session).pipeline, "disconnect": (*session).dropShareSession,
+
+	"names": (*session).bindNames, "subscribe": (*session).subscribe, "tool": (*session).tool,
 }
 
 // session is one run of a scenario. Its methods run on one goroutine.
@@ -62,11 +68,13 @@ type session struct {
 	// retargets says that a group may be about to get another target assignment.
 	retargets bool
 
-	topicIDs  map[string][][16]byte // of each topic that had the name, the latest last
-	groups    map[string]bool       // all that steps have named
-	settings  map[string]bool       // the groups whose settings were changed
-	members   map[string]*member
-	producers map[string]*producer
+	topicIDs      map[string][][16]byte // of each topic that had the name, the latest last
+	groups        map[string]bool       // all that steps have named
+	settings      map[string]bool       // the groups whose settings were changed
+	members       map[string]*member
+	producers     map[string]*producer
+	bound         map[string]string // see bindNames
+	fetchSessions map[string]fetchSession
 	// aliases has stable names for the IDs that the server generates.
 	aliases map[any]string
 }
@@ -76,7 +84,8 @@ func open(ctx context.Context, server *harness.Server, namespace string) (harnes
 		server: server, prefix: namespace + "-", began: time.Now(), ctx: ctx, conns: map[link]net.Conn{},
 		versions: map[int16]int16{}, brokers: map[int32]string{}, topicIDs: map[string][][16]byte{},
 		groups: map[string]bool{}, settings: map[string]bool{}, members: map[string]*member{},
-		producers: map[string]*producer{}, aliases: map[any]string{},
+		producers: map[string]*producer{}, aliases: map[any]string{}, bound: map[string]string{},
+		fetchSessions: map[string]fetchSession{},
 	}
 	return s, s.learnCluster()
 }
@@ -122,7 +131,27 @@ func (s *session) name(word string) string {
 	if length, ok := strings.CutPrefix(word, "*"); ok {
 		return s.prefix + strings.Repeat("x", max(number[int](length)-len(s.prefix), 0))
 	}
-	return s.prefix + word
+	return s.prefix + cmp.Or(s.bound[word], word)
+}
+
+// names WORD=NAME... makes each word stand for a name in the later steps.
+func (s *session) bindNames() []string {
+	for _, option := range s.step.Options() {
+		s.bound[option[0]] = option[1]
+	}
+	return nil
+}
+
+// namespaceMark stands for the namespace in the option regex.
+const namespaceMark = "~"
+
+// regex returns the option regex, or nil.
+func (s *session) regex() *string {
+	pattern, ok := s.step.Lookup("regex")
+	if !ok {
+		return nil
+	}
+	return new(strings.ReplaceAll(pattern, namespaceMark, s.prefix))
 }
 
 func (s *session) names(words []string) []string {

@@ -146,11 +146,12 @@ func (s *session) describeTransaction() []string {
 		&kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}})
 }
 
-// transactions [by=PRODUCER]. The answer has the scenario's transactions from all brokers.
+// transactions [by=PRODUCER] [regex=PATTERN]. The answer has the scenario's transactions from all brokers.
 func (s *session) listTransactions() []string {
 	all := kmsg.NewPtrListTransactionsResponse()
 	for _, addr := range s.brokers {
 		req := kmsg.NewPtrListTransactionsRequest()
+		req.TransactionalIDPattern = s.regex()
 		if p := s.producers[s.step.Option("by")]; p != nil {
 			req.ProducerIDFilters = []int64{p.id}
 		}
