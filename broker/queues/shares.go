@@ -132,7 +132,9 @@ func (q *Queues) takeShared(
 
 // mayBeLastDelivery reports whether a partition may have delivered a record by itself because of
 // queue.TakeRequest.LastAlone, which applies from the third delivery on.
-func mayBeLastDelivery(messages []queue.Message) bool { return len(messages) == 1 && messages[0].Count >= 3 }
+func mayBeLastDelivery(messages []queue.Message) bool {
+	return len(messages) == 1 && messages[0].Count >= 3
+}
 
 // sharedQueue is a partition that this broker leads, with a share group that has begun in it. synced brings the
 // metadata up to date, and says whether it could.

@@ -62,8 +62,8 @@ func (s *session) consumerHeartbeat() []string {
 	return s.withResponses(lines)
 }
 
-// subscribe GROUP MEMBER [TOPIC...] regex=PATTERN joins a new group. The answer is the assignment once the expression is
-// resolved (see the kept difference heartbeat-interval).
+// subscribe GROUP MEMBER [TOPIC...] regex=PATTERN joins a new group. The answer is the assignment once the expression
+// is resolved (see the kept difference heartbeat-interval).
 func (s *session) subscribe() []string {
 	m, to := s.stepMember()
 	s.chooseID(m, "consumer")
