@@ -179,3 +179,20 @@ func commitOnStaleConnection(t *testing.T, c *cluster, name string, commit func(
 	}
 	return result
 }
+
+// TestStaticLeaderReturns restarts the static leader of a group with a version of JoinGroup before 9.
+func TestStaticLeaderReturns(t *testing.T) {
+	const topic = "static"
+	c := startCluster(t)
+	c.createTopic(t, topic, 1)
+	send(t, c, franz{}, topic, "none", 0, 1)
+	for range 2 {
+		cl := c.client(t, kgo.MaxVersions(kversion.V2_8_0()), kgo.ConsumerGroup(topic), kgo.InstanceID("only"),
+			kgo.ConsumeTopics(topic), kgo.DisableAutoCommit())
+		readUntil(t, cl, func(rs []*kgo.Record) bool { return len(rs) > 0 })
+		if _, generation := cl.GroupMetadata(); generation != 1 {
+			t.Errorf("the group has rebalanced to generation %d", generation)
+		}
+		cl.Close()
+	}
+}

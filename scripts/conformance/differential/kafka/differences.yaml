@@ -514,3 +514,10 @@
   real: Internal topics may not have their derived partition counts yet.
   flotilla: They have them.
   reason: The counts are stored with the first assignment.
+
+- id: static-leader
+  page: kafka.md
+  subject: A static leader returns with JoinGroup before version 9
+  real: The response names its old member ID as the leader.
+  flotilla: It names no leader.
+  reason: Either value differs from the new member ID, which tells the member to skip the assignment.

@@ -36,6 +36,9 @@ func explain(d harness.Difference) string {
 	case step.Verb == "describe-streams" &&
 		partitionCount.ReplaceAllString(want, "") == partitionCount.ReplaceAllString(got, "") && len(want) < len(got):
 		return "streams-topology"
+	case step.Verb == "join" && step.Option("instance") != "" && step.Int("Version", 9) < 9 &&
+		leaderID.ReplaceAllString(want, "") == got:
+		return "static-leader"
 	case step.Verb == "leave" && strings.HasSuffix(want, " waits") && strings.HasSuffix(got, "=UNKNOWN_MEMBER_ID"):
 		return "leave-while-syncing"
 	case slices.ContainsFunc(d.Steps[:len(d.Steps)-1], resumesFenced):
@@ -66,6 +69,7 @@ func supersedes(steps []harness.Step) bool {
 }
 
 var (
+	leaderID       = regexp.MustCompile(` LeaderID=\w+`)
 	partitionCount = regexp.MustCompile(` NumPartitions=\d+`)
 	abortedList    = regexp.MustCompile(` AbortedTransactions:?(\s*\{[^}]*\})+`)
 	abortedEntry   = regexp.MustCompile(`\{ProducerID=\w+(?: FirstOffset=(\d+))?\}`)
