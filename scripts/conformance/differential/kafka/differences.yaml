@@ -521,3 +521,10 @@
   real: The response names its old member ID as the leader.
   flotilla: It names no leader.
   reason: Either value differs from the new member ID, which tells the member to skip the assignment.
+
+- id: share-unknown-topic
+  page: kafka.md
+  subject: ShareFetch with an unknown topic ID
+  real: The partition gets `UNKNOWN_TOPIC_ID`. With an authorizer, the whole request gets `UNKNOWN_SERVER_ERROR`.
+  flotilla: The partition always gets `UNKNOWN_TOPIC_ID`.
+  reason: The ID is resolved before the ACLs are checked.
