@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"errors"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -26,9 +27,9 @@ func (c commitPlaces) fail(tp api.TopicPartition, code int16) {
 }
 
 func (s *service) offsetCommit(ctx context.Context, _ *request, req *kmsg.OffsetCommitRequest) reply {
-	ref := api.MemberRef{Group: req.Group, MemberID: req.MemberID, InstanceID: orEmpty(req.InstanceID),
+	ref := api.MemberRef{Group: storedGroup(req.Group), MemberID: req.MemberID, InstanceID: orEmpty(req.InstanceID),
 		Generation: req.Generation}
-	return s.commitEach(req, offsetEarliest, func(offsets []api.OffsetCommit) error {
+	return s.commitEach(req, math.MinInt64, func(offsets []api.OffsetCommit) error {
 		s.resolveEarliest(ctx, offsets)
 		return s.broker.CommitOffsets(ctx, ref, offsets)
 	})
@@ -45,6 +46,7 @@ func (s *service) resolveEarliest(ctx context.Context, offsets []api.OffsetCommi
 	for i := range offsets {
 		o := &offsets[i]
 		if o.Offset != offsetEarliest {
+			o.Offset = max(o.Offset, offsetNone) // clients take any other negative offset for none
 			continue
 		}
 		if _, asked := topics[o.Topic]; !asked {

@@ -74,13 +74,14 @@ func TestCommitBesideALargeTopicThatIsRefused(t *testing.T) {
 	}
 }
 
-// A commit of -1 takes the group's offset away, as in Kafka. Offsets below -2 cannot be stored.
+// A commit of -1 takes the group's offset away, as in Kafka. So does one below -2.
 func TestCommitOfNoOffset(t *testing.T) {
 	errs, stored := commitTo(t, func(api.OffsetCommit) error { return nil }, kmsg.OffsetCommitRequestTopic{
 		Topic:      "orders",
 		Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: -1}, {Partition: 1, Offset: -3}},
 	})
-	if !slices.Equal(errs, []int16{errNone, errInvalidRequest}) || len(stored) != 1 || stored[0].Offset != -1 {
+	if !slices.Equal(errs, []int16{errNone, errNone}) || len(stored) != 2 || stored[0].Offset != -1 ||
+		stored[1].Offset != -1 {
 		t.Errorf("errors %v, stored %+v", errs, stored)
 	}
 }

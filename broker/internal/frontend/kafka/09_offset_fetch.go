@@ -77,7 +77,7 @@ func (s *service) groupOffsets(
 		// A member that was removed, or whose epoch is old, must not go on from offsets that another member commits
 		// now. The check comes after the offsets are read, so that it holds for them.
 		defer func() {
-			err := s.broker.CheckMember(ctx, api.MemberRef{Group: in.Group, MemberID: *in.MemberID,
+			err := s.broker.CheckMember(ctx, api.MemberRef{Group: storedGroup(in.Group), MemberID: *in.MemberID,
 				Generation: in.MemberEpoch})
 			if in.MemberEpoch < 0 && api.CodeOf(err) == api.CodeNotCoordinator {
 				return // any broker answers a caller that has no epoch
@@ -88,7 +88,7 @@ func (s *service) groupOffsets(
 		}()
 	}
 	if in.Topics == nil {
-		commits, err := s.broker.FetchOffsets(ctx, in.Group, nil)
+		commits, err := s.broker.FetchOffsets(ctx, storedGroup(in.Group), nil)
 		out.ErrorCode, out.Topics = codeOf(err, group), s.byTopic(commits, req)
 		return out
 	}
@@ -120,7 +120,7 @@ func (s *service) groupOffsets(
 		}
 	}
 	// An empty list asks whether the coordinator answers; nil would ask for everything.
-	commits, err := s.broker.FetchOffsets(ctx, in.Group, append([]api.TopicPartition{}, tps...))
+	commits, err := s.broker.FetchOffsets(ctx, storedGroup(in.Group), append([]api.TopicPartition{}, tps...))
 	out.ErrorCode = codeOf(err, group)
 	if !req.RequireStable && slices.ContainsFunc(commits, startUnknown) {
 		out.ErrorCode = errCoordinatorLoading // such a client may not know UNSTABLE_OFFSET_COMMIT

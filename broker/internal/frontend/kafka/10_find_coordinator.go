@@ -47,8 +47,8 @@ func (s *service) coordinator(
 	case kind != coordinatesGroups:
 		return refuse(errInvalidRequest,
 			"only group and transaction coordinators exist: look up a share group as a group")
-	case key == "":
-		return refuse(errInvalidGroupID, "the group has no name")
+	default:
+		key = storedGroup(key)
 	}
 	e, err := find(ctx, key)
 	if err != nil {

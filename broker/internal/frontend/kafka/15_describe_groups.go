@@ -20,7 +20,7 @@ func (s *service) describeGroups(ctx context.Context, _ *request, req *kmsg.Desc
 	each(len(names), func(i int) {
 		resp.Groups[i] = s.describeGroup(ctx, names[i], req.Version)
 		if req.IncludeAuthorizedOperations && resp.Groups[i].ErrorCode == errNone {
-			resp.Groups[i].AuthorizedOperations = int32(s.broker.AuthorizedOperations(api.ResourceGroup, names[i]))
+			resp.Groups[i].AuthorizedOperations = int32(s.broker.AuthorizedOperations(api.ResourceGroup, storedGroup(names[i])))
 		}
 	})
 	return resp
@@ -29,8 +29,7 @@ func (s *service) describeGroups(ctx context.Context, _ *request, req *kmsg.Desc
 func (s *service) describeGroup(ctx context.Context, name string, version int16) kmsg.DescribeGroupsResponseGroup {
 	out := kmsg.NewDescribeGroupsResponseGroup()
 	out.Group = name
-	d, err := s.broker.DescribeGroup(ctx, name)
-	err = unknownIfUnnamed(name, err)
+	d, err := s.broker.DescribeGroup(ctx, storedGroup(name))
 	if err == nil && d.Type == streamsgroup.Type { // its members have no form in the classic protocol
 		err = api.Errorf(api.CodeUnknownGroup, "group %q is a streams group", name)
 	}
@@ -64,12 +63,4 @@ func toGroupMember(m api.GroupMember) kmsg.DescribeGroupsResponseGroupMember {
 	out.MemberID, out.InstanceID, out.ClientID, out.ClientHost = m.MemberID, orNil(m.InstanceID), m.ClientID, m.ClientHost
 	out.ProtocolMetadata, out.MemberAssignment = append([]byte{}, m.Metadata...), append([]byte{}, m.Assignment...)
 	return out
-}
-
-// unknownIfUnnamed turns the refusal of an empty group name into the error for a group that does not exist.
-func unknownIfUnnamed(name string, err error) error {
-	if name == "" && codeOf(err, group) == errInvalidRequest {
-		return api.Errorf(api.CodeUnknownGroup, "there is no group without a name")
-	}
-	return err
 }

@@ -29,6 +29,9 @@ func (s *service) listGroups(ctx context.Context, _ *request, req *kmsg.ListGrou
 		}
 		out := kmsg.NewListGroupsResponseGroup()
 		out.Group, out.ProtocolType, out.GroupState, out.GroupType = g.Group, g.ProtocolType, g.State, g.Type
+		if out.Group == unnamedGroup {
+			out.Group = ""
+		}
 		resp.Groups = append(resp.Groups, out)
 	}
 	return resp

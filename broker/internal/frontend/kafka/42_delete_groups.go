@@ -13,7 +13,7 @@ func (s *service) deleteGroups(ctx context.Context, _ *request, req *kmsg.Delete
 	for _, name := range req.Groups {
 		out := kmsg.NewDeleteGroupsResponseGroup()
 		out.Group = name
-		err := unknownIfUnnamed(name, s.broker.DeleteGroup(ctx, name))
+		err := s.broker.DeleteGroup(ctx, storedGroup(name))
 		out.ErrorCode, out.ErrorMessage = codeOf(err, group), messageOf(err)
 		resp.Groups = append(resp.Groups, out)
 	}

@@ -207,7 +207,7 @@
   subject: Committing a negative offset
   real: It is stored.
   flotilla: >-
-    -1 deletes the committed offset, and -2 commits the log start offset. Lower values, and all in a transaction, get
+    -2 commits the log start offset, and other values delete the committed offset. In a transaction, all get
     `INVALID_REQUEST`.
   reason: Released versions give -1 and -2 these meanings, so a tool that resets a group with them keeps working.
   clients: TestNegativeOffsets
@@ -219,14 +219,6 @@
   flotilla: It restarts when offsets are reset.
   reason: A fresh reset must not expire.
   untested: Kafka checks retention only every ten minutes.
-
-- id: unnamed-group
-  page: kafka.md
-  subject: A group with an empty name
-  real: It can have committed offsets, which is deprecated.
-  flotilla: FindCoordinator and the offset requests refuse it.
-  reason: Groups are shared with protocols that require a name.
-  clients: TestRefusedNames
 
 - id: unknown-group
   page: kafka.md
