@@ -18,6 +18,9 @@ const (
 	NoLocalArgument = "x-flotilla-no-local"
 )
 
+// OriginIdentifier is the name of JMS.Origin in a selector.
+const OriginIdentifier = "JMS_FlotillaOrigin"
+
 // JMS holds the fields of a JMS message that Properties have no place for. It needs feature.JMS.
 type JMS struct {
 	// These are in Unix ms, or 0. Queues deliver the message from Due until Expires.
@@ -91,6 +94,12 @@ func (m *Message) Identifier(name string) any {
 		return j.Due
 	case "JMSXGroupSeq":
 		return int64(j.GroupSequence)
+	case "JMSRedelivered": // a queue remembers a selector's result, so these are the values of the first delivery
+		return false
+	case "JMSXDeliveryCount":
+		return int64(1)
+	case OriginIdentifier:
+		return j.Origin
 	case "JMSMessageID":
 		text = cmp.Or(j.MessageID, m.MessageID)
 	case "JMSCorrelationID":
@@ -141,15 +150,15 @@ func RequireJMS(level func(feature.Level, api.Code) (feature.Level, error)) erro
 }
 
 // RequireIdentifiers returns an error unless all brokers know the identifiers of a selector, which may be nil. Brokers
-// below feature.JMSScheduler take JMSDestination and JMSReplyTo for NULL.
+// below feature.JMSScheduler take JMSDestination and JMSReplyTo for NULL, and cannot parse extended syntax.
 func RequireIdentifiers(s *selector.Selector, level func(feature.Level, api.Code) (feature.Level, error)) error {
-	if !s.Uses("JMSDestination") && !s.Uses("JMSReplyTo") {
+	if !s.Uses("JMSDestination") && !s.Uses("JMSReplyTo") && !s.Extended() {
 		return nil
 	}
 	have, err := level(feature.JMSScheduler, api.CodeCoordinatorNotAvailable)
 	if err == nil && have < feature.JMSScheduler {
-		return Refuse(PreconditionFailed, "JMSDestination and JMSReplyTo in a selector need feature level %d and the "+
-			"cluster has %d: upgrade all brokers first", feature.JMSScheduler, have)
+		return Refuse(PreconditionFailed, "JMSDestination, JMSReplyTo and ActiveMQ's own syntax in a selector need "+
+			"feature level %d and the cluster has %d: upgrade all brokers first", feature.JMSScheduler, have)
 	}
 	return err
 }

@@ -9,6 +9,8 @@ import (
 	"unicode/utf8"
 )
 
+const lineEnds = "\r\n"
+
 type class uint8
 
 const (
@@ -37,6 +39,8 @@ type lexer struct {
 	start, next int // the bounds of token
 	token       token
 	err         error
+	lastLine    int  // where the last line begins
+	extended    bool // see Selector.Extended
 }
 
 func (l *lexer) fail(format string, args ...any) {
@@ -47,8 +51,24 @@ func (l *lexer) fail(format string, args ...any) {
 	l.token, l.next = token{}, len(l.text)
 }
 
+// skipBlanks returns the text after white space and comments. Without a line end, "--" is two signs.
+func (l *lexer) skipBlanks(rest string) string {
+	for {
+		rest = strings.TrimLeftFunc(rest, unicode.IsSpace)
+		switch {
+		case strings.HasPrefix(rest, "--") && len(l.text)-len(rest) < l.lastLine:
+			rest = rest[strings.IndexAny(rest, lineEnds):]
+		case strings.HasPrefix(rest, "/*") && strings.Contains(rest[2:], "*/"):
+			_, rest, _ = strings.Cut(rest[2:], "*/")
+		default:
+			return rest
+		}
+		l.extended = true
+	}
+}
+
 func (l *lexer) advance() {
-	rest := strings.TrimLeftFunc(l.text[l.next:], unicode.IsSpace)
+	rest := l.skipBlanks(l.text[l.next:])
 	l.start = len(l.text) - len(rest)
 	switch {
 	case rest == "":

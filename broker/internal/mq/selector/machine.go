@@ -39,7 +39,7 @@ func (m *machine) run(code string, lookup Lookup) value {
 			stack = append(stack[:top-1], m.combine(op, stack[top-1], stack[top]))
 		}
 	}
-	return m.as(boolean, stack[0])
+	return m.condition(stack[0])
 }
 
 func literal(op opcode, operand string) value {
@@ -64,18 +64,37 @@ func (m *machine) as(k kind, v value) value {
 	return v
 }
 
+// condition returns v in a place where a condition is expected. A value of another kind is false.
+func (m *machine) condition(v value) value {
+	if v.kind == unknown {
+		return null
+	}
+	return truth(m.as(boolean, v) == yes)
+}
+
 func (m *machine) combine(op opcode, a, b value) value {
 	m.fuel -= min(len(a.text), len(b.text)) / comparisonSpeedup
-	switch operator := operators[op]; {
-	case op <= opAnd:
-		return connect(operator, m.as(boolean, a), m.as(boolean, b))
-	case op <= opUnequal:
-		return compare(operator, m.as(b.kind, a), m.as(a.kind, b))
-	case op <= opAtLeast:
-		return compare(operator, m.as(number, a), m.as(number, b))
-	default:
-		return calculate(operator, m.as(number, a), m.as(number, b))
+	operator := operators[op]
+	switch op {
+	case opOr, opAnd:
+		return connect(operator, m.condition(a), m.condition(b))
+	case opEqual:
+		return equal(m.as(b.kind, a), m.as(a.kind, b))
+	case opUnequal:
+		return negate(equal(m.as(b.kind, a), m.as(a.kind, b)))
 	}
+	if x, y := m.as(number, a), m.as(number, b); x.kind == number && y.kind == number {
+		a, b = x, y
+	}
+	switch {
+	case op <= opAtLeast:
+		return compare(operator, a, b)
+	case op == opAdd && a.kind == text:
+		joined := concatenate(a.text, b)
+		m.fuel -= len(joined.text)
+		return joined
+	}
+	return calculate(operator, a, b)
 }
 
 func (m *machine) between(op opcode, v, low, high value) value {
@@ -88,13 +107,15 @@ func (m *machine) between(op opcode, v, low, high value) value {
 func (m *machine) test(op opcode, v value, operand string) value {
 	switch {
 	case op == opNot:
-		return negate(m.as(boolean, v))
+		return negate(m.condition(v))
 	case op == opIsNull, op == opIsNotNull:
 		return truth((v.kind == unknown) == (op == opIsNull))
 	case v.kind == unknown:
 		return null
+	case v.kind != text && (op == opIn || op == opNotIn):
+		return null
 	case v.kind != text:
-		return no
+		return truth(op == opNotLike)
 	case op == opIn, op == opNotIn:
 		return truth(contains(operand, v.text) == (op == opIn))
 	}

@@ -16,7 +16,9 @@ type parser struct {
 
 // require checks the kind of an operand.
 func (p *parser) require(want, have kind) {
-	if have != unknown && have != want {
+	if have == numberOrText && want != boolean {
+		p.extended = p.extended || want == text
+	} else if have != unknown && have != want {
 		p.fail("expected %v before this point, found %v", want, have)
 	}
 }
@@ -48,20 +50,55 @@ func (p *parser) conjunction() kind { return p.chain(boolean, p.negation, "AND")
 
 func (p *parser) negation() kind {
 	if p.accept("NOT") == "" {
-		return p.predicate()
+		return p.equality()
 	}
 	p.require(boolean, p.nested(p.negation))
 	p.emit(opNot)
 	return boolean
 }
 
-func (p *parser) predicate() kind {
-	k := p.sum()
-	if operator := p.accept("=", "<>", "<", "<=", ">", ">="); operator != "" {
-		p.comparison(operator, k, p.sum())
-		return boolean
+func (p *parser) equality() kind {
+	k, bare := p.predicate()
+	for {
+		switch operator := p.accept("=", "<>", "IS"); operator {
+		case "":
+			return k
+		case "IS":
+			p.nullTest()
+		default:
+			_, bareRight := p.predicate()
+			bare = bare || bareRight
+			p.emitOperator(operator)
+		}
+		p.extended = p.extended || bare
+		k, bare = boolean, true
 	}
-	is, negated := p.accept("IS") != "", p.accept("NOT") != ""
+}
+
+func (p *parser) nullTest() {
+	op := opIsNull
+	if p.accept("NOT") != "" {
+		op = opIsNotNull
+	}
+	p.expect("NULL")
+	p.emit(op)
+}
+
+// predicate also reports whether it has parsed a condition without parentheses around it.
+func (p *parser) predicate() (k kind, bare bool) {
+	if p.accept("NOT") != "" { // on the right of an equality
+		p.require(boolean, p.nested(p.signed))
+		p.emit(opNot)
+		return boolean, true
+	}
+	k = p.sum()
+	if operator := p.accept("<", "<=", ">", ">="); operator != "" {
+		p.require(number, k)
+		p.require(number, p.sum())
+		p.emitOperator(operator)
+		return boolean, true
+	}
+	negated := p.accept("NOT") != ""
 	either := func(plain, opposite opcode) opcode {
 		if negated {
 			return opposite
@@ -69,9 +106,6 @@ func (p *parser) predicate() kind {
 		return plain
 	}
 	switch {
-	case is:
-		p.expect("NULL")
-		p.emit(either(opIsNull, opIsNotNull))
 	case p.accept("BETWEEN") != "":
 		p.require(number, k)
 		p.require(number, p.sum())
@@ -87,17 +121,9 @@ func (p *parser) predicate() kind {
 	case negated:
 		p.expected("BETWEEN, IN or LIKE")
 	default:
-		return k
+		return k, false
 	}
-	return boolean
-}
-
-func (p *parser) comparison(operator string, a, b kind) {
-	if operator != "=" && operator != "<>" {
-		p.require(number, a)
-		p.require(number, b)
-	}
-	p.emitOperator(operator)
+	return boolean, true
 }
 
 func (p *parser) stringLiteral() string {
@@ -142,18 +168,46 @@ func (p *parser) pattern() string {
 			out.WriteByte(anyText)
 		case !escaped && c == "_":
 			out.WriteByte(anyCharacter)
+		case escaped && c != escape && c != "%" && c != "_": // there is nothing to escape
+			out.WriteString(escape + c)
+			escaped = false
 		default:
 			out.WriteString(c)
 			escaped = false
 		}
 	}
 	if escaped {
-		p.fail("the pattern ends with its escape character")
+		out.WriteString(escape)
+		p.extended = true
 	}
 	return out.String()
 }
 
-func (p *parser) sum() kind     { return p.chain(number, p.product, "+", "-") }
+// sum also joins strings. The left operand decides what + does.
+func (p *parser) sum() kind {
+	left := p.product()
+	for {
+		operator := p.accept("+", "-")
+		if operator == "" {
+			return left
+		}
+		right := p.product()
+		p.emitOperator(operator)
+		undecided := left == unknown || left == numberOrText
+		if operator == "+" && (left == text || undecided && right == text) {
+			left, p.extended = text, true
+			continue
+		}
+		p.require(number, left)
+		p.require(number, right)
+		if operator == "-" {
+			left = number
+		} else if left == unknown {
+			left = numberOrText
+		}
+	}
+}
+
 func (p *parser) product() kind { return p.chain(number, p.signed, "*", "/", "%") }
 
 func (p *parser) signed() kind {

@@ -1,6 +1,7 @@
 // Package selector evaluates JMS message selectors, a subset of SQL-92 conditions.
 //
-// As in ActiveMQ, division is not truncated, % is the remainder, and an identifier may stand in double quotes.
+// As in ActiveMQ, division is not truncated, % is the remainder, + joins strings, values of different types are
+// unequal, and a selector may have SQL's comments. An identifier may stand in double quotes.
 package selector
 
 import (
@@ -12,7 +13,7 @@ import (
 
 // Limits of a selector.
 const (
-	MaxBytes        = 8 << 10
+	MaxBytes        = 8 << 10 // also of a string that + yields
 	MaxDepth        = 64      // of parentheses and prefix operators
 	MaxPatternBytes = 1 << 10 // of all LIKE patterns together
 )
@@ -26,9 +27,10 @@ type Lookup = func(identifier string) any
 
 // Selector is a parsed selector. It is safe for concurrent use. A nil Selector matches every message.
 type Selector struct {
-	text    string
-	code    string // see program
-	convert bool
+	text     string
+	code     string // see program
+	convert  bool
+	extended bool
 }
 
 // Parse compiles a selector. Blank text gives nil.
@@ -42,7 +44,7 @@ func Parse(text string) (*Selector, error) {
 	case strings.TrimSpace(body) == "":
 		return nil, nil
 	}
-	p := parser{lexer: lexer{text: body}}
+	p := parser{lexer: lexer{text: body, lastLine: strings.LastIndexAny(body, lineEnds) + 1}}
 	p.advance()
 	p.require(boolean, p.disjunction())
 	if p.token.class != end {
@@ -51,8 +53,32 @@ func Parse(text string) (*Selector, error) {
 	if p.err != nil {
 		return nil, p.err
 	}
-	return &Selector{text, string(p.code), convert}, nil
+	return &Selector{text, string(p.code), convert, p.extended}, nil
 }
+
+// Trim removes the white space around a selector, but keeps the line end that may close a comment.
+func Trim(text string) string {
+	trimmed := strings.TrimSpace(text)
+	_, tail, _ := strings.Cut(text, trimmed)
+	lastLine := trimmed[strings.LastIndexAny(trimmed, lineEnds)+1:]
+	if strings.Contains(lastLine, "--") && strings.ContainsAny(tail, lineEnds) {
+		return trimmed + "\n"
+	}
+	return trimmed
+}
+
+// And returns the text of a selector that also requires a condition. text must be valid, and may be blank.
+func And(text, condition string) string {
+	body := strings.TrimPrefix(text, ConvertStrings)
+	if strings.TrimSpace(body) == "" {
+		return condition
+	}
+	return strings.TrimSuffix(text, body) + "(" + body + ") AND (" + condition + ")"
+}
+
+// Extended reports whether the selector has syntax that ActiveMQ adds to JMS: a comment, a sum of strings, a
+// condition that is compared without parentheses, or a pattern that ends with its escape character.
+func (s *Selector) Extended() bool { return s != nil && s.extended }
 
 // Matches reports whether the selector is true. Unknown, which results from a missing property, does not match.
 func (s *Selector) Matches(lookup Lookup) bool {

@@ -20,11 +20,16 @@ var outcomes = map[value][]string{
 		"small BETWEEN 3 AND 4 AND flag", "small NOT BETWEEN 4 AND 5", "color IN ('red', 'blue')", "color NOT IN ('')",
 		"color LIKE 'b%e'", "color NOT LIKE 'b.*'", "größe LIKE '__!_!%' ESCAPE '!'", "missing IS NULL",
 		"bytes IS NOT NULL", "Color IS NULL", "missing = 1 OR flag", "TRUE OR TRUE AND FALSE", "NOT small = 4",
+		"count <> 12", "color <> missing", "missing = absent", "color > count", "weight NOT LIKE '2%'", "NOT color",
+		"color + '-' + small + flag + 2.0 = 'blue-3true2.0'", "color + count LIKE '%e1_'", "small > 1 = flag",
+		"FALSE = NOT flag", "/* a */ flag -- b\n", "small --1 = 4", "color LIKE 'blue' ESCAPE 'l'",
+		"color LIKE 'blue' ESCAPE 'e'",
 		ConvertStrings + "count > 11.5 AND count + 1 = 13 AND count = 12 AND count = '12' AND said AND said = TRUE"},
-	no: {"color = 'Blue'", "count = 12", "count <> 12", "count > 1", "color > count", "bytes = bytes", "ratio = 1.1",
+	no: {"color = 'Blue'", "count = 12", "count > 1", "color < count", "color", "color = missing", "bytes = bytes", "ratio = 1.1",
 		"missing = 1 AND FALSE", "(TRUE OR TRUE) AND FALSE", "color LIKE 'blu'", "color LIKE ''", "weight LIKE '2%'",
-		"weight NOT IN ('1')", "color NOT BETWEEN 1 AND 2", "1 % 0 = 0", "nan >= 0", ConvertStrings + "color > 1"},
-	null: {"missing", "NOT missing", "missing <> 1", "missing + 1 > 0", "missing NOT IN ('a')", "color = NULL",
+		"color NOT BETWEEN 1 AND 2", "1 % 0 = 0", "nan >= 0", ConvertStrings + "color > 1"},
+	null: {"missing", "NOT missing", "missing <> 1", "missing + 1 > 0", "missing NOT IN ('a')", "missing = color",
+		"weight NOT IN ('1')", "color + missing = 'blue'",
 		"missing NOT LIKE 'a'", "missing NOT BETWEEN 1 AND 2", "missing AND flag", "missing OR FALSE", "color * 2 = 0"},
 }
 
@@ -57,7 +62,8 @@ func TestErrors(t *testing.T) {
 		{"a IN (1)", "expected a string"},
 		{"a NOT NULL", "BETWEEN, IN or LIKE"},
 		{"a LIKE 'b' ESCAPE ''", "one character"},
-		{"a LIKE 'b!' ESCAPE '!'", "ends with"},
+		{"a /* b", "expected a value"},
+		{"1 + 'b' = a", "expected a number"},
 		{"a = 9223372036854775808", "out of range"},
 		{"a = '\xff'", "UTF-8"},
 		{strings.Repeat("NOT (", 40), "nested more than 64"},
@@ -66,6 +72,41 @@ func TestErrors(t *testing.T) {
 	} {
 		if _, err := Parse(c[0]); err == nil || !strings.Contains(err.Error(), c[1]) {
 			t.Errorf("%.40s: got %v, want %q", c[0], err, c[1])
+		}
+	}
+}
+
+func TestExtended(t *testing.T) {
+	for text, want := range map[string]bool{
+		"a = 1 AND b IS NULL": false, "(a > 1) = TRUE": false, "a + b > --1": false, "NOT a = '/* */'": false,
+		"a > 1 = TRUE": true, "a = b IS NULL": true, "a = NOT b": true, "a /**/": true, "a + 'b' = c": true,
+		"a + b LIKE 'c'": true, "a LIKE '!' ESCAPE '!'": true,
+	} {
+		if s, err := Parse(text); err != nil || s.Extended() != want {
+			t.Errorf("%s: got %v, %v", text, s.Extended(), err)
+		}
+	}
+}
+
+func TestTrimAndCombine(t *testing.T) {
+	for text, want := range map[string]string{
+		" \n": "z", " a OR b\n": "(a OR b) AND (z)", "a -- b \r\n ": "(a -- b\n) AND (z)",
+		ConvertStrings + "a": ConvertStrings + "(a) AND (z)",
+	} {
+		if got := And(Trim(text), "z"); got != want {
+			t.Errorf("%q gives %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestJoinedStringsAreLimited(t *testing.T) {
+	s, err := Parse("a + a IS NULL")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for length, want := range map[int]bool{MaxBytes / 2: false, MaxBytes/2 + 1: true} {
+		if got := s.Matches(func(string) any { return strings.Repeat("a", length) }); got != want {
+			t.Errorf("twice %d bytes: got %v", length, got)
 		}
 	}
 }

@@ -16,10 +16,11 @@ const (
 	number
 	text
 	opaque
+	numberOrText // of a sum that begins with an identifier
 )
 
 func (k kind) String() string {
-	return [...]string{"NULL", "a condition", "a number", "a string", "an object"}[k]
+	return [...]string{"NULL", "a condition", "a number", "a string", "an object", "a sum"}[k]
 }
 
 type value struct {
@@ -98,6 +99,14 @@ func parseNumber(s string) (value, error) {
 	return approximate(f), err
 }
 
+// equal follows ActiveMQ, where it is unknown only if the left operand alone is NULL.
+func equal(a, b value) value {
+	if b.kind == unknown {
+		return truth(a.kind == unknown)
+	}
+	return compare("=", a, b)
+}
+
 // compare is unknown if an operand is NULL, and false for operands of different kinds.
 func compare(operator string, a, b value) value {
 	switch {
@@ -105,9 +114,9 @@ func compare(operator string, a, b value) value {
 		return null
 	case a.kind != b.kind || a.kind == opaque:
 		return no
-	case a.kind != number:
-		return truth(operator == "=" && a == b || operator == "<>" && a != b)
-	case a.exact && b.exact:
+	case a.kind == text:
+		return truth(holds(operator, a.text, b.text))
+	case a.kind == boolean, a.exact && b.exact:
 		return truth(holds(operator, a.integer, b.integer))
 	}
 	return truth(holds(operator, a.float, b.float))
@@ -117,8 +126,6 @@ func holds[T cmp.Ordered](operator string, a, b T) bool {
 	switch operator {
 	case "=":
 		return a == b
-	case "<>":
-		return a != b
 	case "<":
 		return a < b
 	case "<=":
@@ -143,6 +150,27 @@ func calculate(operator string, a, b value) value {
 		return exact(apply(operator, a.integer, b.integer))
 	}
 	return approximate(apply(operator, a.float, b.float))
+}
+
+// concatenate appends a value to a string.
+func concatenate(s string, v value) value {
+	suffix := v.text
+	switch {
+	case v.kind == unknown, v.kind == opaque:
+		return null
+	case v.kind == boolean:
+		suffix = strconv.FormatBool(v == yes)
+	case v.exact:
+		suffix = strconv.FormatInt(v.integer, 10)
+	case v.kind == number && v.float == math.Trunc(v.float):
+		suffix = strconv.FormatFloat(v.float, 'f', 1, 64)
+	case v.kind == number:
+		suffix = strconv.FormatFloat(v.float, 'f', -1, 64)
+	}
+	if len(s)+len(suffix) > MaxBytes {
+		return null
+	}
+	return value{kind: text, text: s + suffix}
 }
 
 func apply[T int64 | float64](operator string, a, b T) T {
