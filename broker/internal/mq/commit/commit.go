@@ -99,7 +99,7 @@ func (s *Service) store(ctx context.Context, p *plan) error {
 			feature.JMS, level)
 	}
 	for _, part := range p.sends {
-		if err := s.cfg.Publisher.AwaitEarlier(ctx, part.queue); err != nil {
+		if err := s.awaitEarlier(ctx, part.queue); err != nil {
 			return err
 		}
 	}
