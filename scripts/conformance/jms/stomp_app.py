@@ -2,6 +2,7 @@
 
 import queue
 import sys
+import threading
 
 import stomp
 from stomp.adapter.ws import WSStompConnection
@@ -13,6 +14,7 @@ TIMEOUT = 60
 class Client(stomp.ConnectionListener):
     def __init__(self, factory, client_id=""):
         self.messages, self.receipts, self.errors = queue.Queue(), queue.Queue(), queue.Queue()
+        self.closed = threading.Event()
         options = {} if factory is stomp.Connection10 else {"heartbeats": (5000, 5000)}
         self.conn = factory([(HOST, int(PORT))], auto_decode=False, **options)
         self.conn.set_listener("test", self)
@@ -26,6 +28,9 @@ class Client(stomp.ConnectionListener):
 
     def on_error(self, frame):
         self.errors.put(frame)
+
+    def on_disconnected(self):
+        self.closed.set()
 
     def do(self, method, *args, **headers):
         getattr(self.conn, method)(*args, receipt=method, **headers)
@@ -75,8 +80,23 @@ def run(factory):
         a.settle("nack", headers)
         a.do("subscribe", "/queue/ActiveMQ.DLQ", "dead")
         a.expect(b"last")
+
+    # The connection outlasts a reply to a client that has left, and a refused subscription.
+    a.conn.send("/remote-temp-queue/gone", "")
+    assert "does not exist" in a.errors.get(timeout=TIMEOUT).headers["message"]
+    a.conn.subscribe(work, id="invalid", selector="kind =")
+    assert "selector" in a.errors.get(timeout=TIMEOUT).headers["message"]
+    a.do("send", work, "after the errors")
+    a.expect(b"after the errors")
+
+    # Any other refused message without a receipt closes it.
     a.conn.send("/amq/queue/missing", "")
     assert "does not exist" in a.errors.get(timeout=TIMEOUT).headers["message"]
+    assert a.closed.wait(TIMEOUT)
+    b = Client(factory)
+    b.do("subscribe", work, "work")
+    assert b.expect(b"skipped")["redelivered"] == "true"
+    b.do("disconnect")
     print(name, "passed")
 
 

@@ -37,7 +37,7 @@ func parseAddress(address string, otherwise jms.Kind) (d jms.Destination, err er
 		d.Kind = jms.Exchange
 		d.Name, err = url.PathUnescape(path)
 	default:
-		d = jms.ParseDestination(address, otherwise)
+		d = jms.ParseDestination(jms.WithoutOptions(address), otherwise)
 		// Clients that know nothing of ActiveMQ use plain names with commas.
 		d.Literal = strings.Contains(address, ",") && !strings.Contains(address, "://")
 	}

@@ -68,9 +68,6 @@ func (k *consumer) setFilters(requested codec.Value) (applied codec.Map, err err
 			}
 			sub.Selector = v.Text()
 		case codec.NoLocalFilter:
-			if !isTopic(sub.Destination.Kind) {
-				continue
-			}
 			sub.NoLocal = true
 		default:
 			continue

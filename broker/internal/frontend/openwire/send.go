@@ -64,6 +64,9 @@ func (c *conn) send(w *codec.Message) {
 		tx, t.session, t.sent = t.Tx, w.Producer.Session, true
 	}
 	m.Awaited = w.ResponseRequired
+	if w.ResponseRequired { // the application gets the exception, and decides about its transaction
+		m.Tolerates = func(error) bool { return true }
+	}
 	c.Send(&m, tx, done)
 }
 
@@ -78,11 +81,10 @@ func (c *conn) completion(w *codec.Message, t *transaction, size int) func(error
 		if ack != nil {
 			c.write(ack)
 		}
-		failsCommit := t != nil && err != nil && !jms.Abandoned(err)
-		if failsCommit {
+		silent := t != nil && !h.ResponseRequired
+		if silent && err != nil && !jms.Abandoned(err) {
 			c.locked(func() { t.failure = cmp.Or(t.failure, err) })
-		}
-		if !failsCommit || h.ResponseRequired {
+		} else {
 			c.respond(h, err)
 		}
 	}

@@ -2,7 +2,6 @@ package stomp
 
 import (
 	"container/list"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -52,7 +51,7 @@ func (c *conn) acknowledge(f *frame) error {
 		id = f.first("id", "message-id")
 	}
 	if id == "" {
-		return fmt.Errorf("%s needs the header id or message-id", f.command)
+		return invalidf("%s needs the header id or message-id", f.command)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

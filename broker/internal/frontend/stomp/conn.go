@@ -93,7 +93,11 @@ func (c *conn) handle(f *frame) error {
 	if max(len(receipt), len(f.headers["transaction"])) > idMax {
 		return fmt.Errorf("the ID of a receipt or transaction may have %d bytes", idMax)
 	}
-	if err := run(c, f); err != nil || f.command == "DISCONNECT" {
+	err := run(c, f)
+	if err != nil && c.Context().Err() == nil && survives(f, err) {
+		return c.refuse(err, receipt)
+	}
+	if err != nil || f.command == "DISCONNECT" {
 		return err
 	}
 	then := func() {}

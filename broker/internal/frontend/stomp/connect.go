@@ -35,7 +35,8 @@ func (c *conn) connect(f *frame) error {
 	if err := c.LogIn(f.headers["login"], f.headers["passcode"]); err != nil {
 		return err
 	}
-	if err := c.Open(jms.Hello{Protocol: "STOMP " + string(agreed), ClientID: f.headers["client-id"]}); err != nil {
+	hello := jms.Hello{Protocol: "STOMP " + string(agreed), ClientID: f.headers["client-id"], DefaultID: c.session}
+	if err := c.Open(hello); err != nil {
 		return err
 	}
 	c.version, c.decoder.version, c.decoder.maxBody = agreed, agreed, c.server.MaxBody

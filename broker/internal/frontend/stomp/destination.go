@@ -1,8 +1,6 @@
 package stomp
 
 import (
-	"errors"
-	"fmt"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
@@ -28,8 +26,9 @@ var prefixes = []struct {
 
 // resolve parses a destination, and creates it if it is a temporary one of this connection.
 func (c *conn) resolve(text string) (none jms.Destination, _ error) {
+	text = jms.WithoutOptions(strings.TrimSpace(text))
 	if text == "" {
-		return none, errors.New("the header destination is missing")
+		return none, invalidf("the header destination is missing")
 	}
 	if !strings.Contains(text, ",") {
 		return c.resolvePart(text)
@@ -41,7 +40,7 @@ func (c *conn) resolve(text string) (none jms.Destination, _ error) {
 			return none, err
 		}
 		if d.Kind == jms.Exchange {
-			return none, fmt.Errorf("%.80q cannot be part of a composite destination", part)
+			return none, invalidf("%.80q cannot be part of a composite destination", part)
 		}
 		addresses = append(addresses, d.String())
 	}
@@ -51,7 +50,7 @@ func (c *conn) resolve(text string) (none jms.Destination, _ error) {
 func (c *conn) resolvePart(text string) (none jms.Destination, _ error) {
 	for _, p := range prefixes {
 		if name, ok := strings.CutPrefix(text, p.text); ok && name == "" {
-			return none, fmt.Errorf("the destination %s has no name", text)
+			return none, invalidf("the destination %s has no name", text)
 		} else if ok && p.own {
 			return c.CreateTemporary(p.kind, c.session+name)
 		} else if ok {

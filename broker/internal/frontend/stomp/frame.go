@@ -1,7 +1,6 @@
 package stomp
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -42,7 +41,7 @@ func number[N int | int32 | int64 | uint8](f *frame, n *N, least, most N, names 
 	}
 	value, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
 	if err != nil || value < int64(least) || value > int64(most) {
-		return fmt.Errorf("the header %s must be an integer from %d to %d", strings.Join(names, " or "), least, most)
+		return invalidf("the header %s must be an integer from %d to %d", strings.Join(names, " or "), least, most)
 	}
 	*n = N(value)
 	return nil

@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -59,8 +60,16 @@ func (c *conn) send(f *frame) error {
 		tx = t.Tx
 	}
 	_, m.Awaited = f.headers["receipt"]
+	var refusal error
+	m.Tolerates = func(err error) bool {
+		if !survives(f, err) {
+			return false
+		}
+		refusal = err
+		return true
+	}
 	c.Send(m, tx, nil)
-	return context.Cause(c.Context())
+	return cmp.Or(context.Cause(c.Context()), refusal)
 }
 
 func toMessage(f *frame, now int64) (*jms.Message, error) {
@@ -70,7 +79,8 @@ func toMessage(f *frame, now int64) (*jms.Message, error) {
 		ContentEncoding: h["content-encoding"], GroupID: h["JMSXGroupID"], Persistent: f.flag("persistent"),
 		Priority: jms.DefaultPriority, Timestamp: now, Body: f.body, Options: queueOptions(f),
 	}
-	if kind := h["amq-msg-type"]; (kind == "text" || kind == "" && h["content-length"] == "") && utf8.Valid(f.body) {
+	kind := strings.ToLower(h["amq-msg-type"])
+	if (kind == "text" || kind == "" && h["content-length"] == "") && utf8.Valid(f.body) {
 		m.BodyType = jms.TextBody
 	}
 	for name, value := range h {

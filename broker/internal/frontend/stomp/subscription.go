@@ -3,8 +3,6 @@ package stomp
 import (
 	"cmp"
 	"container/list"
-	"errors"
-	"fmt"
 	"math"
 	"strings"
 
@@ -45,9 +43,9 @@ func (c *conn) subscribe(f *frame) error {
 	s := &subscription{conn: c, id: subscriptionID(f), cumulative: f.headers["ack"] == "client"}
 	switch {
 	case len(s.id) > idMax || f.headers["id"] == "" && c.version != v10:
-		return fmt.Errorf("SUBSCRIBE needs the header id, with at most %d bytes", idMax)
+		return invalidf("SUBSCRIBE needs the header id, with at most %d bytes", idMax)
 	case c.subscriptions[s.id] != nil:
-		return fmt.Errorf("the subscription %q exists already", s.id)
+		return invalidf("the subscription %q exists already", s.id)
 	}
 	request, err := toSubscription(f)
 	if err != nil {
@@ -57,7 +55,7 @@ func (c *conn) subscribe(f *frame) error {
 		return err
 	}
 	if request.Destination.Kind == jms.Queue && f.headers["activemq.subscriptionName"] != "" {
-		return errors.New("a queue cannot have a durable subscription")
+		return invalidf("a queue cannot have a durable subscription")
 	}
 	if s.Consumer, err = c.Subscribe(request, s); err == nil {
 		c.subscriptions[s.id] = s
@@ -70,18 +68,12 @@ func toSubscription(f *frame) (jms.Subscription, error) {
 		NoLocal: f.flag("activemq.noLocal", "no-local"), Browse: f.flag("browser"),
 		Exclusive: f.flag("activemq.exclusive"), Prefetch: defaultPrefetch, Options: queueOptions(f),
 	}
-	if text := strings.TrimSpace(f.headers["selector"]); text != "" {
+	if text := selector.Trim(f.headers["selector"]); text != "" {
 		s.Selector = selector.ConvertStrings + strings.TrimPrefix(text, selector.ConvertStrings)
 	}
 	s.Name, s.Global = durableName(f)
 	s.Durable, s.Shared = s.Name != "", s.Global
-	switch mode := f.headers["ack"]; mode {
-	case "", "auto":
-		s.AutoAck = true
-	case "client", "client-individual":
-	default:
-		return s, fmt.Errorf("the header ack must be auto, client or client-individual, not %.40q", mode)
-	}
+	s.AutoAck = f.headers["ack"] != "client" && f.headers["ack"] != "client-individual"
 	var err error
 	s.Stream, err = streamOptions(f)
 	err = cmp.Or(err, number(f, &s.Prefetch, 0, math.MaxInt32, "activemq.prefetchSize", "prefetch-count"),
@@ -94,7 +86,7 @@ func (c *conn) unsubscribe(f *frame) error {
 	s := c.subscriptionOf(f)
 	name, global := durableName(f)
 	if s == nil && name == "" {
-		return fmt.Errorf("there is no subscription %.80q", subscriptionID(f))
+		return invalidf("there is no subscription %.80q", subscriptionID(f))
 	}
 	if s != nil {
 		delete(c.subscriptions, s.id)

@@ -2,8 +2,6 @@ package stomp
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
@@ -20,7 +18,7 @@ func (c *conn) transactionOf(f *frame) (*transaction, error) {
 	id := f.headers["transaction"]
 	t := c.transactions[id]
 	if t == nil && id != "" {
-		return nil, fmt.Errorf("there is no transaction %q", id)
+		return nil, invalidf("there is no transaction %q", id)
 	}
 	return t, nil
 }
@@ -28,7 +26,7 @@ func (c *conn) transactionOf(f *frame) (*transaction, error) {
 func (c *conn) begin(f *frame) error {
 	id := f.headers["transaction"]
 	if id == "" || c.transactions[id] != nil {
-		return errors.New("BEGIN needs the header transaction, with an ID that is not in use")
+		return invalidf("BEGIN needs the header transaction, with an ID that is not in use")
 	}
 	tx, err := c.Begin()
 	if err == nil {
@@ -59,7 +57,7 @@ func (s *subscription) extend(by int) {
 func (c *conn) end(f *frame) error {
 	t, err := c.transactionOf(f)
 	if t == nil {
-		return cmp.Or(err, fmt.Errorf("%s needs the header transaction", f.command))
+		return cmp.Or(err, invalidf("%s needs the header transaction", f.command))
 	}
 	delete(c.transactions, f.headers["transaction"])
 	c.restorePrefetch(t)

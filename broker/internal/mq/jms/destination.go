@@ -46,6 +46,14 @@ func ParseDestination(s string, otherwise Kind) Destination {
 	return Destination{Kind: otherwise, Name: s}
 }
 
+// WithoutOptions removes the options for ActiveMQ's own client from a name such as "orders?consumer.prefetchSize=1".
+// ActiveMQ ignores them in other protocols. Any other question mark belongs to the name, as it does in RabbitMQ.
+func WithoutOptions(name string) string {
+	name, _, _ = strings.Cut(name, "?consumer.")
+	name, _, _ = strings.Cut(name, "?producer.")
+	return name
+}
+
 func (d Destination) check() error {
 	if d.Kind < Queue || d.Kind > Exchange || d.Name == "" {
 		return Errorf(InvalidDestination, "the destination is missing")

@@ -21,6 +21,8 @@ var (
 // Hello is what a client says about itself.
 type Hello struct {
 	Protocol, ClientID, Software, Version string
+	// DefaultID replaces a missing ClientID in the names of durable subscriptions.
+	DefaultID string
 	// Shared says that other connections may have the same ClientID.
 	Shared bool
 	// Instance identifies a client across reconnections. It takes its names over from its earlier connection.
@@ -29,6 +31,7 @@ type Hello struct {
 
 type identity struct {
 	user, clientID string
+	scope          string // of named subscriptions: clientID or Hello.DefaultID
 	instance       string // a digest, or empty
 	unique         string // random
 	origin         string // marks messages to topics, for Subscription.NoLocal
@@ -107,6 +110,7 @@ func (c *Conn) Open(h Hello) error {
 		return Errorf(InvalidClientID, "a client ID must be UTF-8 text of at most %d bytes", mq.MaxName)
 	}
 	c.clientID, c.unique, c.instance = label(h.ClientID), rand.Text()[:16], ""
+	c.scope = cmp.Or(c.clientID, h.DefaultID)
 	if c.origin = digest(cmp.Or(c.clientID, c.unique))[:16]; h.Instance != "" {
 		c.instance = digest(principal.Name, h.Instance)
 	}

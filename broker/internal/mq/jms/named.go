@@ -6,6 +6,7 @@ import (
 	"maps"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -24,6 +25,10 @@ const (
 	sharedArgument   = "x-jms-shared"
 	userArgument     = "x-jms-user" // the creator, if it was authenticated
 )
+
+// anonymousExpiry is how long a durable subscription under Hello.DefaultID outlasts its consumer. A client without a
+// client ID leaves one behind with each connection.
+const anonymousExpiry = time.Hour
 
 func subscriptionQueue(clientID string, s Subscription) string {
 	if s.Global {
@@ -55,8 +60,8 @@ func (s Subscription) describedBy(arguments mq.Table) Subscription {
 // keeps its messages when it changes protocols.
 func (s Subscription) matches(arguments mq.Table) bool {
 	stored := s.describedBy(arguments)
-	stored.Selector = strings.TrimPrefix(stored.Selector, selector.ConvertStrings)
-	s.Selector = strings.TrimPrefix(s.Selector, selector.ConvertStrings)
+	stored.Selector = strings.TrimSpace(strings.TrimPrefix(stored.Selector, selector.ConvertStrings))
+	s.Selector = strings.TrimSpace(strings.TrimPrefix(s.Selector, selector.ConvertStrings))
 	return stored.Destination == s.Destination && stored.Selector == s.Selector && stored.NoLocal == s.NoLocal &&
 		stored.Shared == s.Shared
 }
@@ -82,9 +87,9 @@ func (k *Consumer) joinNamed() error {
 		return Errorf(InvalidDestination, "%s cannot have a durable or shared subscription", k.Destination)
 	case k.Name == "" || len(k.Name) > mq.MaxName:
 		return Errorf(Invalid, "a subscription name must have 1 to %d bytes", mq.MaxName)
-	case !k.Shared && !k.Global && c.clientID == "":
+	case !k.Shared && !k.Global && c.scope == "":
 		return Errorf(InvalidClientID, "a durable subscription needs a client ID")
-	case k.NoLocal && (k.Global || c.clientID == ""):
+	case k.NoLocal && (k.Global || c.scope == ""):
 		return Errorf(Invalid, "a named subscription with noLocal needs a client ID")
 	}
 	read := onTopic(api.OpRead, k.Destination.Name)
@@ -109,13 +114,13 @@ func (c *Conn) hasLiteralTopic(s Subscription) bool {
 	if c.broker == nil || s.Name == "" || !s.Destination.composite() {
 		return false
 	}
-	q, err := c.find(subscriptionQueue(c.clientID, s))
+	q, err := c.find(subscriptionQueue(c.scope, s))
 	return err == nil && s.describedBy(q.Arguments).Destination == s.Destination
 }
 
 // prepareNamed returns the queue of a subscription. It replaces one with another topic or selector, as JMS demands.
 func (c *Conn) prepareNamed(read *mq.Permission, s Subscription) (none mq.Queue, _ error) {
-	name := subscriptionQueue(c.clientID, s)
+	name := subscriptionQueue(c.scope, s)
 	q, err := c.findIn(read, name)
 	switch {
 	case err == nil && s.matches(q.Arguments):
@@ -139,6 +144,9 @@ func (c *Conn) prepareNamed(read *mq.Permission, s Subscription) (none mq.Queue,
 		}
 	}
 	definition := s.definition(name)
+	if c.scope != c.clientID && !s.Global && definition.Arguments["x-expires"] == nil {
+		definition.Arguments["x-expires"] = anonymousExpiry.Milliseconds()
+	}
 	if c.encrypted {
 		definition.Arguments[userArgument] = c.user
 	}
@@ -154,7 +162,7 @@ func (c *Conn) prepareNamed(read *mq.Permission, s Subscription) (none mq.Queue,
 
 // checkJoin lets all readers of a topic join a shared subscription that has no client ID.
 func (c *Conn) checkJoin(s Subscription, q *mq.Queue) error {
-	if s.Shared && (s.Global || c.clientID == "") {
+	if s.Shared && (s.Global || c.scope == "") {
 		return nil
 	}
 	return c.checkCreator(s, q)
@@ -177,7 +185,7 @@ func (c *Conn) deleteNamed(s Subscription, q *mq.Queue) error {
 	if err := c.checkCreator(s, q); err != nil {
 		return err
 	}
-	return c.deleteUnused(onTopic(api.OpRead, s.Destination.Name), subscriptionQueue(c.clientID, s),
+	return c.deleteUnused(onTopic(api.OpRead, s.Destination.Name), subscriptionQueue(c.scope, s),
 		fmt.Sprintf("the subscription %q", s.Name))
 }
 
@@ -189,7 +197,7 @@ func (c *Conn) FindSubscription(name string, global bool) (Subscription, error) 
 
 func (c *Conn) findDurable(name string, global bool) (Subscription, *mq.Queue, error) {
 	s := Subscription{Name: name, Global: global, Durable: true}
-	q, err := c.find(subscriptionQueue(c.clientID, s))
+	q, err := c.find(subscriptionQueue(c.scope, s))
 	if mq.RefusalOf(err) == mq.NotFound {
 		return s, nil, Errorf(NotFound, "there is no durable subscription %.255q", name)
 	} else if err != nil {

@@ -142,9 +142,6 @@ func (c *Conn) isPlainTopic(name string) bool {
 }
 
 func (c *Conn) createQueue(name string, o QueueOptions) error {
-	if (Destination{Kind: Queue, Name: name}).pattern() {
-		return Errorf(InvalidDestination, "the queue name %q has a wildcard, which only a consumer can use", name)
-	}
 	if err := o.check(Destination{Kind: Queue, Name: name}); err != nil {
 		return err
 	}

@@ -40,6 +40,9 @@ func (c *Conn) Send(m *Message, tx *Tx, done func(error)) {
 	done = afterAll(len(parts)*int(plan.repeat+1), done)
 	for n := range plan.repeat + 1 {
 		one := plan.copyOf(*m, n, now)
+		if tx != nil && (len(parts) > 1 || plan.repeat > 0) { // the other copies must not be committed alone
+			one.Tolerates = nil
+		}
 		if one.ID == "" {
 			one.ID = c.newID()
 		}
@@ -77,7 +80,7 @@ func (c *Conn) send(m *Message, err error, tx *Tx, done func(error)) {
 		if err == nil {
 			err = tx.add(m, stored)
 		}
-		if err != nil && !Abandoned(err) {
+		if err != nil && !Abandoned(err) && !m.tolerates(err) {
 			tx.Fail(err)
 		}
 		if done != nil {
@@ -94,10 +97,14 @@ func (c *Conn) send(m *Message, err error, tx *Tx, done func(error)) {
 		s.fanout = stored.Exchange != ""
 		queues, err = c.publish(m.Destination, m.Options, mq.Publish{Message: stored, Publisher: s})
 	}
-	if err != nil || queues == 0 {
+	if err != nil && done == nil && m.tolerates(err) {
+		s.finish(nil)
+	} else if err != nil || queues == 0 {
 		s.finish(err)
 	}
 }
+
+func (m *Message) tolerates(refusal error) bool { return m.Tolerates != nil && m.Tolerates(refusal) }
 
 // admit applies the quota and the limits, and fills in the fields that the broker sets.
 func (c *Conn) admit(m *Message) (*mq.Message, error) {
@@ -121,6 +128,7 @@ func (c *Conn) admit(m *Message) (*mq.Message, error) {
 	if s.UserID != "" && c.encrypted { // consumers trust it
 		s.UserID = c.user
 	}
+	s.JMS.Origin = c.unique
 	if s.Exchange != "" {
 		s.JMS.Origin = c.origin
 	}

@@ -3,6 +3,7 @@ package jms
 import (
 	"cmp"
 	"encoding/hex"
+	"fmt"
 	"strconv"
 	"strings"
 
@@ -24,7 +25,7 @@ type Subscription struct {
 	// Name identifies a Durable or Shared subscription to a topic. It is scoped by the client ID unless it is Global.
 	Name                    string
 	Durable, Shared, Global bool
-	// NoLocal skips what this connection, or another with its client ID, sends to the topic.
+	// NoLocal skips what this connection sends, and what another with its client ID sends to a topic.
 	NoLocal bool
 	// Browse lists a queue's messages without consuming them.
 	Browse bool
@@ -50,7 +51,7 @@ func (s Subscription) private() bool {
 
 // Subscribe creates a consumer, and its destination if that is missing. Deliveries begin with Consumer.Start.
 func (c *Conn) Subscribe(s Subscription, h Handler) (*Consumer, error) {
-	s.Selector = strings.TrimSpace(s.Selector)
+	s.Selector = selector.Trim(s.Selector)
 	parts, err := s.Destination.parts()
 	if err != nil {
 		return nil, err
@@ -165,7 +166,16 @@ func (k *Consumer) tryQueue() error {
 	if k.Browse {
 		return k.openBrowser()
 	}
-	return k.consume(nil, k.Selector)
+	return k.consume(nil, k.queueSelector())
+}
+
+// queueSelector adds NoLocal to the selector. The origin is NULL on a broker that does not know its identifier.
+func (k *Consumer) queueSelector() string {
+	if !k.NoLocal {
+		return k.Selector
+	}
+	return selector.And(k.Selector,
+		fmt.Sprintf("%[1]s IS NULL OR %[1]s NOT IN ('%s', '%s')", mq.OriginIdentifier, k.conn.unique, k.conn.origin))
 }
 
 // prepareQueue creates no queue for a wildcard, and no ordinary queue for a consumer that needs a stream.

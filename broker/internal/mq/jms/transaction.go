@@ -102,6 +102,7 @@ func (t *Tx) route(u unrouted) error {
 	queues, err := t.conn.publish(u.to, u.options, mq.Publish{Message: u.message, Transaction: t.sends})
 	if err == nil && queues > 0 {
 		err = t.conn.Hold(queues * copyBytes)
+		t.Fail(err) // the message cannot be taken out again
 	}
 	if err == nil {
 		t.held += queues * copyBytes

@@ -54,7 +54,7 @@ func TestLevel9(t *testing.T) {
 		cfg.Seams.Levels = feature.Range{Oldest: feature.Oldest, Newest: feature.JMSScheduler - 1}
 	}})}
 	for _, to := range []string{"q", "q|browser:true", "/topic/t"} {
-		for _, name := range []string{"JMSDestination", "JMSReplyTo"} {
+		for _, name := range []string{"JMSDestination", "JMSReplyTo", "/* comment */ b"} {
 			c.at(1).refused("SUBSCRIBE|id:s|selector:a = 1 OR "+name+" IS NULL|destination:"+to+"|", "feature level")
 		}
 		c.at(1).subscribe(to + "|selector:a = 'JMSReplyTo'")

@@ -97,12 +97,14 @@ func (p *peer) do(frames ...string) *peer {
 	return p
 }
 
-// refused requires an ERROR.
+// refused requires an ERROR, and ends the connection.
 func (p *peer) refused(frame, reason string) {
 	p.Helper()
 	if r := p.check(p.ask(frame), "command:ERROR", "receipt-id:r"); !strings.Contains(r["body"], reason) {
 		p.Fatalf("got %q, want %q", r["body"], reason)
 	}
+	_, _ = io.WriteString(p.conn, "DISCONNECT\n\n\x00") // the broker may have closed it already
+	_, _ = io.Copy(io.Discard, p.in)
 }
 
 func (p *peer) send(to string, messages ...string) *peer {

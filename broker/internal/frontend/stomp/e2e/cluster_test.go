@@ -194,16 +194,22 @@ func refusals(c cluster) {
 		"NONSENSE|":                      "unexpected command",
 		"SEND|":                          "destination is missing",
 		"SEND|destination:q|priority:x|": "priority",
-		"SEND|destination:q|content-length:99999999|":                      "content-length",
-		"SEND|destination:q|AMQ_SCHEDULED_CRON:* * * * *|":                 "not supported",
-		"SEND|destination:/exchange/missing/key|":                          "no exchange",
-		"SEND|destination:" + strings.Repeat("q", 256) + "|":               "255 bytes",
-		"COMMIT|transaction:t|":                                            "no transaction",
-		"SEND|destination:q.>|":                                            "wildcard",
-		"SUBSCRIBE|id:s|destination:q|selector:a =|":                       "selector",
-		"SUBSCRIBE|id:s|destination:/topic/t|activemq.subscriptionName:n|": "client ID",
+		"SEND|destination:q|content-length:99999999|":        "content-length",
+		"SEND|destination:q|AMQ_SCHEDULED_CRON:* * * * *|":   "not supported",
+		"SEND|destination:/exchange/missing/key|":            "no exchange",
+		"SEND|destination:" + strings.Repeat("q", 256) + "|": "255 bytes",
+		"COMMIT|transaction:t|":                              "no transaction",
+		"SUBSCRIBE|id:s|destination:q|selector:a =|":         "selector",
 	} {
 		c.at(1).refused(frame, reason)
+	}
+	// Only the refusal of a message without a receipt closes the connection.
+	p := c.at(1)
+	p.check(p.ask("SEND|destination:/amq/queue/missing|"), "command:ERROR")
+	p.do("BEGIN|transaction:t|").write("SEND|destination:/amq/queue/missing|")
+	rest, err := io.ReadAll(p.in)
+	if err != nil || !bytes.Contains(rest, []byte("does not exist")) {
+		c.Errorf("a send without a receipt got %q, %v", rest, err)
 	}
 }
 
