@@ -43,6 +43,7 @@ type conn struct {
 	links        int
 	transactions map[string]*transaction
 	declared     uint64
+	clientClosed bool
 
 	mu      sync.Mutex
 	scratch []byte
@@ -117,6 +118,7 @@ func (c *conn) step() error {
 }
 
 func (c *conn) close() error {
+	c.clientClosed = true
 	for _, s := range c.sessions {
 		s.releaseLinks(false) // Qpid JMS settles what its application has seen only when it closes a link
 	}

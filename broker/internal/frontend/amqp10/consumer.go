@@ -17,17 +17,18 @@ type consumer struct {
 	sizeMax      uint64  // the client's max-message-size; 0 for none
 	defaultVerb  mq.Verb // for a delivery that is settled without an outcome
 
-	// mu guards these. Only the reader changes source and stopped.
-	source    *jms.Consumer // nil until a link without a source gets credit
-	stopped   bool
-	delivered int64 // calls of Deliver
-	unsent    int   // its part of session.waiting
-	oversized []*outgoing
-	drain     bool // the client's drain mode
-	draining  bool // the model has not answered Drain yet
-	reflowed  bool // a flow has arrived since Drain
-	echoing   bool // an echo waits for a delivery that may be under way
-	flowDue   bool
+	// mu guards these. Only the reader changes source, stopped and transacted.
+	source     *jms.Consumer // nil until a link without a source gets credit
+	stopped    bool
+	transacted bool  // an outcome has been part of a transaction
+	delivered  int64 // calls of Deliver
+	unsent     int   // its part of session.waiting
+	oversized  []*outgoing
+	drain      bool // the client's drain mode
+	draining   bool // the model has not answered Drain yet
+	reflowed   bool // a flow has arrived since Drain
+	echoing    bool // an echo waits for a delivery that may be under way
+	flowDue    bool
 }
 
 func (e *endpoint) attachConsumer(a *attachment) (err error) {
@@ -79,7 +80,10 @@ func (k *consumer) stop() {
 func (k *consumer) release(orderly bool) {
 	k.stop()
 	verb := mq.Requeue // whatever the default outcome is, a message that the client may not have seen stays
-	if k.defaultVerb == mq.Return || orderly && k.settlesConsumed {
+	// Before Qpid JMS closes a connection, it rolls back without stopping its consumers, which may get the messages
+	// again. A transacted consumer has given an outcome to all that the application has seen.
+	unseen := k.settlesConsumed && (orderly || k.clientClosed && k.transacted)
+	if k.defaultVerb == mq.Return || unseen {
 		verb = mq.Return
 	}
 	k.locked(func() { k.requeue(verb) })

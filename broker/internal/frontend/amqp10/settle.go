@@ -100,6 +100,7 @@ func (s *session) retire(
 			verb := cmp.Or(verb, o.consumer.defaultVerb)
 			if outcomes.add(verb, o); t != nil {
 				o.provisional, t.retired = verb, append(t.retired, o)
+				o.consumer.transacted = true
 			}
 		}
 		if settled || o.provisional == 0 {
