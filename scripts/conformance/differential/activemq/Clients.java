@@ -20,6 +20,7 @@ import org.apache.qpid.jms.JmsConnectionFactory;
  */
 public class Clients {
   static final Map<String, Client> clients = new ConcurrentHashMap<>();
+  static final Map<String, Destination> sharedTemporaries = new ConcurrentHashMap<>();
 
   public static void main(String[] args) throws IOException {
     ExecutorService pool = Executors.newCachedThreadPool();
@@ -105,6 +106,7 @@ public class Clients {
 
     Destination destination(String address) throws JMSException {
       String[] parts = address.split("://", 2);
+      Map<String, Destination> temporaries = address.endsWith(".shared") ? sharedTemporaries : this.temporaries;
       if (parts[0].startsWith("temp-") && !temporaries.containsKey(address)) {
         boolean queue = parts[0].equals("temp-queue");
         temporaries.put(address, queue ? session.createTemporaryQueue() : session.createTemporaryTopic());

@@ -20,7 +20,8 @@ type leftovers struct {
 func (l leftovers) note(list string) {
 	for address := range strings.SplitSeq(list, ",") {
 		named := strings.HasPrefix(address, "queue://") || strings.HasPrefix(address, "topic://")
-		if named && !strings.ContainsAny(address, "*>") && !strings.Contains(address, "ActiveMQ.") {
+		wildcard := strings.Contains(address, ".*") || strings.Contains(address, ".>")
+		if named && !wildcard && !strings.Contains(address, "ActiveMQ.") {
 			l.destinations[address] = true
 		}
 	}

@@ -25,6 +25,8 @@ func explain(d harness.Difference) string {
 		return "composite-copies"
 	case slices.EqualFunc(d.Want, d.Got, onlyFirstOfGroup) && browses(d.Steps):
 		return "browsed-group"
+	case slices.EqualFunc(d.Got, d.Want, onlyFirstOfGroup) && slices.ContainsFunc(d.Steps, opensAndClosesGroup):
+		return "closing-first"
 	case onlyReordered(d) && slices.ContainsFunc(d.Steps, selectsFromQueue):
 		return "requeue-position"
 	}
@@ -36,7 +38,8 @@ func onlyReordered(d harness.Difference) bool {
 }
 
 func selectsFromQueue(s harness.Step) bool {
-	return s.Verb == "consume" && strings.HasPrefix(s.Arg(2), "queue:") && s.Option("selector") != "" && !s.Bool("browse")
+	selects := s.Option("selector") != "" || s.Bool("nolocal")
+	return s.Verb == "consume" && strings.HasPrefix(s.Arg(2), "queue:") && selects && !s.Bool("browse")
 }
 
 // deliversTwoCopies reports whether one consumer has received a message from two queues of a composite destination.
@@ -54,8 +57,14 @@ func deliversTwoCopies(s harness.Step) bool {
 	})
 }
 
-func onlyFirstOfGroup(real, flotilla string) bool {
-	return real == flotilla || strings.Replace(real, " first=true", "", 1) == flotilla
+func onlyFirstOfGroup(with, without string) bool {
+	return with == without || strings.Replace(with, " first=true", "", 1) == without
+}
+
+func opensAndClosesGroup(s harness.Step) bool {
+	return slices.ContainsFunc(s.Real, func(line string) bool {
+		return strings.Contains(line, " first=true") && strings.Contains(line, " seq=-1")
+	})
 }
 
 // browses reports whether the last step receives from a browser that the step before it has opened.

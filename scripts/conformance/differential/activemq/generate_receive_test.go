@@ -7,19 +7,9 @@ import (
 	"github.com/flotilla-log/flotilla/scripts/conformance/differential/harness"
 )
 
-// selectors use numbers only in comparisons (selector-arithmetic).
-var selectors = []string{
-	"n = 1", "n > 1 OR s = 'x'", "s IS NULL", "s LIKE 'y%'", "JMSType = 'order' OR n IS NOT NULL", "JMSPriority >= 4",
-	"JMSReplyTo IS NULL", "JMSDestination LIKE '%.1'", "s NOT IN ('x') OR JMSCorrelationID = 'c'",
-}
-
-// selector gives STOMP's selectors a text of their own (selector-cache).
-func (g *generator) selector(p *peer) string {
-	text := harness.Pick(g.Rand, selectors...)
-	if p.client == "stomp" {
-		text = "(" + text + ")"
-	}
-	return "selector=" + text
+// grammar is for the selectors of a connection.
+func (g *generator) grammar(p *peer) selectorGrammar {
+	return selectorGrammar{Rand: g.Rand, typed: !g.stompSends, converts: p.client == "stomp"}
 }
 
 // consumersOf returns the consumers that compete for a queue.
@@ -34,13 +24,15 @@ func (g *generator) consumersOf(queue string) []*receiver {
 func (g *generator) consume() {
 	p := g.pickPeer(g.amqpReceives)
 	r := &receiver{peer: p, name: g.next("k"), from: harness.Pick(g.Rand, queue1, queue1, queue1, queue2, bothQueues,
-		queue1+","+queue2, virtualQueue, topic1, topic1, "topic://$.t.*", "topic://$.t.>", virtualTopic)}
-	words := []string{g.sometimes(3, g.selector(p))}
+		queue1+","+queue2, virtualQueue, topic1, topic1, "topic://$.t.*", "topic://$.t.>", virtualTopic,
+		topic1+","+topic2)}
+	words := []string{g.sometimes(3, g.grammar(p).option())}
 	r.selective = words[0] != ""
 	if strings.HasPrefix(r.from, "topic:") {
 		taken := slices.ContainsFunc(g.receivers, func(o *receiver) bool { return o.peer == p && o.durable != "" })
-		r.durable = when(!taken, g.sometimes(2, "d"))
-		words = append(words, when(r.durable != "", "durable=d"), when(r.durable == "", g.sometimes(4, "nolocal=true")))
+		r.durable = when(!taken && !strings.Contains(r.from, ","), g.sometimes(2, "d")) // durable-composite
+		words = append(words, when(r.durable != "", "durable=d"), when(r.durable == "", g.sometimes(4, "nolocal=true")),
+			when(!p.amqp(), g.sometimes(6, "retroactive=true")))
 	} else {
 		// The order in which competing consumers take turns is undefined, so all but one stand by.
 		rivals := g.consumersOf(r.from)
@@ -48,7 +40,13 @@ func (g *generator) consume() {
 		if slices.ContainsFunc(rivals, func(o *receiver) bool { return !o.exclusive || !r.exclusive || o.from != r.from }) {
 			return
 		}
-		words = append(words, when(r.exclusive, "exclusive=true"))
+		noLocal := when(r.from != virtualQueue, g.sometimes(6, "nolocal=true"))
+		r.selective = r.selective || noLocal != ""
+		words = append(words, when(r.exclusive, "exclusive=true"), noLocal,
+			when(!p.amqp() && !r.exclusive, g.sometimes(4, "priority=5")))
+	}
+	if !strings.ContainsAny(r.from, "*>,") && (!p.amqp() || p.mode == "auto") {
+		words = append(words, g.sometimes(5, "prefetch=1", "prefetch=2"))
 	}
 	g.uncounted = g.uncounted || p.mode != "auto" && (p.amqp() || p.mode == "individual" || p.client == "stomp")
 	g.endSends(nil)
@@ -69,8 +67,12 @@ func (g *generator) browse() {
 	}
 	g.endSends(nil)
 	g.receive()
-	g.add("consume", p.name, name, harness.Pick(g.Rand, queue1, queue1, queue2, virtualQueue), "browse=true",
-		"uncounted=true", g.sometimes(3, g.selector(p)))
+	from := harness.Pick(g.Rand, queue1, queue1, queue2, virtualQueue, bothQueues)
+	if from == bothQueues && g.hasSentTo(queue1+","+queue2) { // composite-copies
+		from = queue1
+	}
+	g.add("consume", p.name, name, from, "browse=true", when(from == bothQueues, "sorted=true"),
+		"uncounted=true", g.sometimes(3, g.grammar(p).option()))
 	g.add("receive")
 	g.add("cancel", name)
 }
@@ -91,7 +93,7 @@ func (g *generator) cancel() {
 
 func (g *generator) settle() {
 	holders := slices.DeleteFunc(slices.Clone(g.receivers), func(r *receiver) bool {
-		return len(r.unsettled) == 0 || r.mode == "auto" || r.java() && r.mode == "transacted"
+		return len(r.unsettled) == 0 || r.mode == "auto" || r.mode == "dups" || r.java() && r.mode == "transacted"
 	})
 	if len(holders) == 0 {
 		return
@@ -105,7 +107,11 @@ func (g *generator) settle() {
 	if !r.java() && r.mode == "individual" && !g.transient && !slices.Contains(g.rejected, body) && g.IntN(2) == 0 {
 		verb, g.rejected = "reject", append(g.rejected, body)
 	}
+	if verb == "ack" && r.client == "amqp" {
+		verb = harness.Pick(g.Rand, "ack", "release", "modify")
+	}
 	g.add(verb, r.name, body)
+	g.pending = true
 	r.unsettled = slices.Delete(r.unsettled, i, i+1)
 	if r.mode == "client" { // repeated-acknowledgement
 		r.unsettled = nil

@@ -15,7 +15,7 @@ const (
 	topic1, topic2             = "topic://$.t.1", "topic://$.t.2"
 	virtualTopic               = "topic://VirtualTopic.$.v"
 	virtualQueue               = "queue://Consumer.A.VirtualTopic.$.v"
-	replyQueue                 = "temp-queue://r"
+	forwardQueue               = "queue://$.f"
 )
 
 // generator keeps enough state to make most steps valid, and to avoid races and kept differences.
@@ -27,6 +27,7 @@ type generator struct {
 
 	// ActiveMQ passes AMQP messages on unchanged, or converts them, so a scenario uses AMQP 1.0 in one of three ways.
 	amqpSends, amqpReceives bool
+	stompSends              bool
 	// A scenario has priorities, or else browsers and groups (browser-order, group-priority). All of its messages have
 	// one delivery mode (mixed-delivery-modes).
 	priorities, transient bool
@@ -56,12 +57,35 @@ type receiver struct {
 
 func generate(random *rand.Rand) harness.Scenario {
 	g := &generator{Rand: random, priorities: random.IntN(3) == 0, transient: random.IntN(6) == 0}
+	harness.Pick(random, g.mixed, g.mixed, g.mixed, g.mixed, g.filtering, g.addressing)()
+	g.rename()
+	return harness.Scenario{Steps: g.steps}
+}
+
+// connectPair connects a sender and a subscriber.
+func (g *generator) connectPair() (sender, subscriber *peer) {
+	client := func() string { return harness.Pick(g.Rand, "stomp", "stomp", "amqp", "amqp", "openwire", "qpid") }
+	sender, subscriber = &peer{name: "a", client: client()}, &peer{name: "b", client: client()}
+	g.stompSends = sender.client == "stomp"
+	g.add("connect", sender.name, sender.client, when(sender.amqp() && !subscriber.amqp(), "convert=true"))
+	g.add("connect", subscriber.name, subscriber.client, "broker=1")
+	return sender, subscriber
+}
+
+// has reports whether a connection of the scenario uses one of the clients.
+func (g *generator) has(clients ...string) bool {
+	return slices.ContainsFunc(g.peers, func(p *peer) bool { return slices.Contains(clients, p.client) })
+}
+
+// mixed combines all features on three connections.
+func (g *generator) mixed() {
+	random := g.Rand
 	clients := harness.Pick(random, []string{"stomp", "amqp"}, []string{"stomp", "amqp"}, []string{"openwire"},
 		[]string{"openwire", "openwire", "stomp", "qpid", "amqp"})
 	switch random.IntN(5) {
 	case 0:
 		g.amqpSends, g.amqpReceives = true, true
-		clients = harness.Pick(random, []string{"amqp"}, []string{"amqp", "qpid"})
+		clients = harness.Pick(random, []string{"amqp"}, []string{"amqp", "qpid"}, []string{"qpid"})
 	case 1, 2:
 		g.amqpSends = true
 	default:
@@ -75,15 +99,15 @@ func generate(random *rand.Rand) harness.Scenario {
 		g.peers = append(g.peers, p)
 		g.connect(p)
 	}
+	g.stompSends = g.has("stomp")
 	actions := []func(){
 		g.send, g.send, g.send, g.send, g.send, g.consume, g.consume, g.consume, g.settle, g.settle, g.cancel,
-		g.reconnect, g.endTransaction, g.browse, g.timed, g.request, g.remove,
+		g.reconnect, g.endTransaction, g.browse, g.timed, g.request, g.remove, g.forward,
 	}
 	for length := 15 + random.IntN(15); len(g.steps) < length; {
 		harness.Pick(random, actions...)()
 	}
 	g.collect()
-	return harness.Scenario{Steps: g.steps}
 }
 
 func (g *generator) add(verb string, words ...string) {
@@ -128,13 +152,17 @@ func (g *generator) connect(p *peer) {
 	if p.client == "amqp" {
 		p.mode = harness.Pick(g.Rand, "auto", "individual")
 	}
+	if p.java() && g.IntN(8) == 0 {
+		p.mode = "dups"
+	}
 	words := []string{p.name, p.client, fmt.Sprint("broker=", g.IntN(3)), "id=$" + p.name, "mode=" + p.mode,
-		when(p.amqp() && !g.amqpReceives, "convert=true"), when(p.client == "qpid", "url.jms.forceSyncSend=true")}
+		when(p.amqp() && !g.amqpReceives, "convert=true"), when(p.client == "qpid", "url.jms.forceSyncSend=true"),
+		when(p.client == "stomp", g.sometimes(4, "version=1.1"))}
 	if p.client == "openwire" {
 		words = append(words, "url.jms.alwaysSyncSend=true", "url.jms.sendAcksAsync=false",
 			"url.jms.redeliveryPolicy.initialRedeliveryDelay=0", "url.jms.redeliveryPolicy.redeliveryDelay=0",
 			"url.jms.redeliveryPolicy.maximumRedeliveries=-1", g.sometimes(4, "url.jms.useCompression=true"),
-			g.sometimes(4, "failover=true"))
+			g.sometimes(2, "failover=true", "failover=true", "url.wireFormat.version=9", "url.wireFormat.version=11"))
 	}
 	g.add("connect", words...)
 }
@@ -177,7 +205,7 @@ func (g *generator) collect() {
 	}
 	last := g.peers[0].client
 	g.add("connect", "z", last, "broker=2")
-	for _, from := range []string{queue1, queue2, virtualQueue, "dlq"} {
+	for _, from := range []string{queue1, queue2, virtualQueue, forwardQueue, "dlq"} {
 		used := func(s harness.Step) bool { return strings.Contains(s.String(), from) }
 		if from == "dlq" || slices.ContainsFunc(g.steps, used) {
 			g.add("consume", "z", g.next("z"), from, when(g.uncounted, "uncounted=true"))

@@ -14,7 +14,8 @@ import (
 
 // C names a connection, and K a consumer. A destination is queue://NAME, topic://NAME, a list of those, or a temporary
 // destination of the connection (temp-queue://NAME, temp-topic://NAME), which its first use creates. "$" stands for the
-// namespace. "dlq" is the part of ActiveMQ.DLQ that the scenario has sent.
+// namespace. "dlq" is the part of ActiveMQ.DLQ that the scenario has sent. The Java clients share a temporary
+// destination whose name ends in ".shared".
 //
 //	connect C CLIENT      CLIENT is openwire, qpid, amqp or stomp; broker, id, mode, url.OPTION, failover, version,
 //	                      stay (stomp), convert (has ActiveMQ convert AMQP messages for other protocols)
@@ -25,7 +26,8 @@ import (
 //	forward K BODY DEST   sends a message that K has received
 //	consume C K DEST      selector, durable=NAME, nolocal, exclusive, priority, prefetch, browse, h.HEADER (stomp);
 //	                      sorted lists by body, where several queues feed K; all shows the fields that only one
-//	                      server has; uncounted hides redelivery flags and counts
+//	                      server has; uncounted hides redelivery flags and counts; brief shows only bodies, and
+//	                      kinds only their types; query follows a question mark in the name
 //	receive               lists what has arrived at each consumer, and the errors that connections have got
 //	ack K BODY            also reject (amqp and stomp), release and modify (amqp)
 //	cancel K
@@ -33,6 +35,7 @@ import (
 //	unsubscribe C NAME
 //	delete C DEST         deletes a temporary destination
 //	destroy DEST          deletes a queue or topic with OpenWire's DestinationInfo, as ActiveMQ's tools do
+//	end LISTENER HOW      writes the lastBytes on a new connection, and tells whether the server closes it
 //
 // The mode is auto, client, individual, dups or transacted. go-amqp knows only auto and individual.
 
@@ -88,6 +91,9 @@ const callTimeout = 30 * time.Second
 func (s *session) Do(call harness.Call) []string {
 	if call.Verb == "receive" {
 		return s.receive(call)
+	}
+	if call.Verb == "end" {
+		return s.end(call)
 	}
 	if needsJava(call.Step) {
 		_, _ = s.java() // its start does not count against callTimeout; connect reports a failure
@@ -174,6 +180,9 @@ func (s *session) consume(ctx context.Context, c *connection, step harness.Step,
 	if o["durable"] != "" && c.id != "" {
 		s.created.subscriptions[[2]string{c.id, o["durable"]}] = true
 	}
+	if o["query"] != "" {
+		o["to"] += "?" + o["query"]
+	}
 	if o["to"] == "dlq" {
 		o["to"], o["sorted"] = "queue://ActiveMQ.DLQ", "true"
 		o["selector"] = namespaceProperty + " = '" + s.namespace + "' AND (" + cmp.Or(o["selector"], "TRUE") + ")"
@@ -241,6 +250,12 @@ func (s *session) poll(ctx context.Context, name string, lines []string) []strin
 		line := name + " " + strings.ReplaceAll(m.describe(k.options["all"] != ""), s.namespace, "$")
 		if k.options["uncounted"] != "" {
 			line = uncounted(line)
+		}
+		if k.options["brief"] != "" {
+			line = name + " " + m.fields["body"]
+		}
+		if k.options["kinds"] != "" {
+			line = name + " " + cmp.Or(m.fields["kind"], "text")
 		}
 		lines = append(lines, line)
 	}
