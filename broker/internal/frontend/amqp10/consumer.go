@@ -17,10 +17,11 @@ type consumer struct {
 	sizeMax      uint64  // the client's max-message-size; 0 for none
 	defaultVerb  mq.Verb // for a delivery that is settled without an outcome
 
-	// mu guards these. Only the reader changes source, stopped and transacted.
+	// mu guards these. Only the reader changes source, stopped, transacted and requeued.
 	source     *jms.Consumer // nil until a link without a source gets credit
 	stopped    bool
 	transacted bool  // an outcome has been part of a transaction
+	requeued   bool  // the latest outcome has requeued a message as failed
 	delivered  int64 // calls of Deliver
 	unsent     int   // its part of session.waiting
 	oversized  []*outgoing
@@ -96,7 +97,7 @@ func (k *consumer) requeue(verb mq.Verb) {
 	for _, o := range k.between(k.nextDelivery, k.nextDelivery-1) {
 		if o.consumer == k {
 			if delete(k.unsettled, o.id); o.provisional == 0 {
-				outcomes.add(verb, o)
+				outcomes.add(k.finalVerb(verb, o), o)
 			}
 		}
 	}
@@ -111,6 +112,16 @@ func (k *consumer) requeue(verb mq.Verb) {
 		outcomes.add(mq.Return, o)
 	}
 	outcomes.apply(k.model)
+}
+
+// finalVerb does not count a redelivery that has crossed the close of Qpid JMS. Just before that close, a session with
+// client acknowledgement requeues what the application has seen, while its consumers still have credit.
+func (k *consumer) finalVerb(verb mq.Verb, o *outgoing) mq.Verb {
+	requeuedAtClose := k.settlesConsumed && k.clientClosed && k.requeued
+	if requeuedAtClose && o.delivery.Count > 1 {
+		return mq.Return
+	}
+	return verb
 }
 
 func (k *consumer) flow(f linkFlow) {

@@ -98,6 +98,7 @@ func (s *session) retire(
 		if o.provisional == 0 {
 			confirm = true
 			verb := cmp.Or(verb, o.consumer.defaultVerb)
+			o.consumer.requeued = verb == mq.Requeue
 			if outcomes.add(verb, o); t != nil {
 				o.provisional, t.retired = verb, append(t.retired, o)
 				o.consumer.transacted = true
