@@ -238,6 +238,9 @@ const (
 	// ResumedProducers: a producer's first batch in a partition may have any sequence number. An older leader assumes
 	// that it has 0. It would take a batch that such a one has overtaken for a duplicate, and acknowledge it unstored.
 	ResumedProducers Level = 11
+
+	// ExtendedSelectors: JMS selectors in the syntax that ActiveMQ adds, which older brokers cannot parse.
+	ExtendedSelectors Level = 11
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.
