@@ -13,6 +13,7 @@ func (w *pipeline) setDeduplication(on bool) error {
 	if !on {
 		return h.forget(w.ctx, w.name)
 	}
+	w.resets = h.resets.Load()
 	progress, err := h.attach(w.ctx, w.conn.server, w.name)
 	if err == nil {
 		w.deduplicates, w.progress, w.unpacker.Extra = true, progress, []record.HeaderField{h.tag}
@@ -27,11 +28,17 @@ func (w *pipeline) stopDeduplicating() {
 	}
 }
 
+// policyChanged is also true if deduplication was turned off and on again while the producer was idle.
+func (w *pipeline) policyChanged() bool {
+	on := w.target.DeduplicatesNow(&w.policy)
+	return on != w.deduplicates || on && w.resets != w.topic.history.resets.Load()
+}
+
 // followDeduplication takes one step toward a changed policy. The flights under the former policy land first.
 func (w *pipeline) followDeduplication() {
 	if len(w.flights) > 0 {
 		w.land()
-	} else if err := w.setDeduplication(!w.deduplicates); err != nil {
+	} else if err := w.setDeduplication(w.target.DeduplicatesNow(&w.policy)); err != nil {
 		w.fail(err)
 	}
 }

@@ -78,6 +78,9 @@ type history struct {
 	id     api.PartitionID
 	tag    record.HeaderField
 	epoch  atomic.Int64 // of exclusive access; -1 before the first
+	// needsReset is set if turning deduplication off has something to forget. resets counts how often it has.
+	needsReset atomic.Bool
+	resets     atomic.Int64
 
 	mu   sync.Mutex // held during reads and replication
 	next record.Offset
@@ -89,6 +92,7 @@ type history struct {
 	following bool
 	saved     []byte
 	silence   silence
+	absent    map[string]int16 // for how many rounds each producer has not been connected
 }
 
 func loadHistory(leader pulsar.Leader, log api.Log, tp api.TopicPartition, id api.PartitionID) (*history, error) {
@@ -99,6 +103,7 @@ func loadHistory(leader pulsar.Leader, log api.Log, tp api.TopicPartition, id ap
 	h := &history{leader: leader, log: log, tp: tp, next: s.Next, saved: saved, producers: map[string]progress{},
 		id: id, writtenAs: cmp.Or(s.Partition, id), tag: record.HeaderField{Key: deduplicatedHeader, Value: tagOf(id)}}
 	h.epoch.Store(s.Epoch)
+	h.needsReset.Store(len(s.Producers) > 0 || s.Next >= 0)
 	for _, p := range s.Producers {
 		h.producers[p.Name] = p
 		h.silence.counted = max(h.silence.counted, p.Offset+1)
@@ -125,6 +130,8 @@ func (h *history) attach(ctx context.Context, s *listener, name string) (progres
 			return progress{}, err
 		}
 	}
+	h.needsReset.Store(true)
+	delete(h.absent, name)
 	if h.users++; !h.following {
 		h.following = true
 		s.Go(func() {

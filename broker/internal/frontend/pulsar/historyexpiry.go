@@ -36,8 +36,9 @@ func (s *silence) round() record.Offset {
 }
 
 // keepExpiring calls expire until ctx ends, also while the partition has no producer.
-func (h *history) keepExpiring(ctx context.Context) {
+func (h *history) keepExpiring(ctx context.Context, connected func() map[string]bool) {
 	for server.Pause(ctx, expiryInterval) {
+		h.forgetAbsent(ctx, connected())
 		h.expire(ctx)
 	}
 }

@@ -24,6 +24,7 @@ func TestWorstHistory(t *testing.T) {
 		if err := h.save(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+		h.forgetAbsent(t.Context(), nil)
 		var charged int64
 		m := cursor.NewMachine()
 		m.OnGrowth(func(bytes int64) { charged += bytes })

@@ -85,6 +85,7 @@ type pipeline struct {
 	// deduplicates is the policy that the producer follows. While it is set, the producer is attached to the history.
 	deduplicates bool
 	policy       admin.DeduplicationCache
+	resets       int64 // of the history, when the producer attached
 
 	refused         error // why the previous entry was refused, or nil
 	refusedSequence int64
@@ -105,7 +106,7 @@ func (w *pipeline) run() error {
 		case idle && len(w.queue) > 0 && w.queue[0].invalid != nil:
 			w.reject()
 		case w.launched < len(w.queue) && w.queue[w.launched].invalid == nil:
-			if w.target.DeduplicatesNow(&w.policy) != w.deduplicates {
+			if w.policyChanged() {
 				w.followDeduplication()
 			} else if w.mustLand() {
 				w.land()

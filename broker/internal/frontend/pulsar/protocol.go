@@ -75,6 +75,7 @@ func start(front *server.Server, h server.Host) error {
 	s.watchers.warning = pool.NewWarning(front.Logger, watchersPool)
 	front.Pools = append(front.Pools, s.watchers.usage)
 	s.Go(func() { h.FollowTopics(s.Stopping, s.metadataChanged) })
+	s.Go(s.followPolicies)
 	front.HandleTCP(s.serve)
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/admin"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
 )
 
@@ -17,6 +18,9 @@ type topic struct {
 	ctx     context.Context
 	id      [16]byte
 	history *history
+
+	policies      admin.Topic
+	deduplication admin.DeduplicationCache // under listener.mu
 
 	mu      sync.Mutex
 	members []*producer // includes stopped producers whose appends are in flight
@@ -41,10 +45,11 @@ func (s *listener) topicOf(leader pulsar.Leader, at target) (*topic, error) {
 		return nil, err
 	}
 	ctx, end := context.WithCancelCause(s.Aborting)
-	t := &topic{ctx: ctx, id: found[0].ID, history: h}
+	t := &topic{ctx: ctx, id: found[0].ID, history: h, policies: at.Topic}
 	s.topics[leader] = t
+	s.resetIfOff(t)
 	leading, stop := context.WithCancel(s.Stopping)
-	s.Go(func() { h.keepExpiring(leading) })
+	s.Go(func() { h.keepExpiring(leading, t.connected) })
 	s.Go(func() {
 		defer stop()
 		if await(s.Stopping, leader.Done()) == nil {
