@@ -19,6 +19,7 @@ public class Transactions extends Features {
         check("individual", Transactions::individual);
         check("batchIndex", Transactions::batchIndex);
         check("cumulative", Transactions::cumulative);
+        check("overlap", Transactions::overlap);
         check("chunks", Transactions::chunks);
         check("timeout", Transactions::timeout);
         check("administration", Transactions::administration);
@@ -146,6 +147,20 @@ public class Transactions extends Features {
             committed.commit().get();
         }
         left(topic, "m2", "m3");
+    }
+
+    static void overlap(String topic) throws Exception {
+        send(producer(topic).enableBatching(false), 4);
+        try (var c = consumer(topic).subscribe()) {
+            var m = take(c, 4);
+            Transaction wide = begin(60), narrow = begin(60);
+            c.acknowledgeAsync(m.get(0).getMessageId(), narrow).get();
+            c.acknowledgeCumulativeAsync(m.get(2).getMessageId(), wide).get();
+            c.acknowledgeAsync(m.get(1).getMessageId(), narrow).get();
+            narrow.commit().get();
+            wide.commit().get();
+        }
+        left(topic, "m3");
     }
 
     static void chunks(String topic) throws Exception {

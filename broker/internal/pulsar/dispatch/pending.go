@@ -14,12 +14,16 @@ import (
 // pendingMax limits cursor.Pending.Size of one user's transactions in a partition.
 const pendingMax = 100_000
 
+// coveredMax limits the ranges of pending.covered.
+const coveredMax = 64
+
 var errTooManyPending = api.Errorf(api.CodePolicyViolation,
 	"too many acknowledgements are pending in transactions (%d ranges per user and partition)", pendingMax)
 
 // pending is what open transactions have acknowledged of a durable subscription. The zero value has nothing.
 //
-//  1. An offset is pending in at most one transaction, unless it is acknowledged already.
+//  1. An offset is pending by at most one individual acknowledgement, unless it is acknowledged already. As in Pulsar,
+//     a cumulative acknowledgement may cover it too.
 //  2. A message that is pending by an individual acknowledgement is not delivered. An entry that has no other messages
 //     left is an item without owner or queue. As in Pulsar, a cumulative acknowledgement withholds nothing.
 //  3. No page holds a pending message, so a commit only has to add offsets to the cursor.
@@ -28,6 +32,9 @@ type pending struct {
 	// withheld is the union of the transactions without a cumulative acknowledgement. There is at most one other.
 	withheld   cursor.Set
 	cumulative cursor.Transaction
+	// covered has offsets that the other transaction is known to have acknowledged only cumulatively. The replicated
+	// state does not tell the two kinds apart, so a new leader counts all of them as individual.
+	covered cursor.Set
 }
 
 func merge(into *map[cursor.Transaction]cursor.Pending, t cursor.Transaction, later cursor.Pending) {
@@ -63,7 +70,7 @@ func (p *pending) unwithhold(t cursor.Transaction) {
 func (p *pending) remove(t cursor.Transaction) {
 	p.unwithhold(t)
 	if t == p.cumulative {
-		p.cumulative = cursor.Transaction{}
+		p.cumulative, p.covered = cursor.Transaction{}, nil
 	}
 	delete(p.open, t)
 	delete(p.unsaved, t)
@@ -72,6 +79,32 @@ func (p *pending) remove(t cursor.Transaction) {
 // overlaps reports whether an offset of r is pending in any transaction.
 func (p *pending) overlaps(r cursor.Range) bool {
 	return p.withheld.Overlaps(r) || p.open[p.cumulative].Acked.Overlaps(r)
+}
+
+// claimed reports whether an offset of r may be pending by an individual acknowledgement.
+func (p *pending) claimed(r cursor.Range) bool {
+	for gap := range p.covered.Gaps(r) {
+		if p.open[p.cumulative].Acked.Overlaps(gap) {
+			return true
+		}
+	}
+	return p.withheld.Overlaps(r)
+}
+
+// cover updates covered for acknowledgements that are about to be added.
+func (p *pending) cover(t cursor.Transaction, later cursor.Pending) {
+	for _, r := range later.Acked {
+		if later.Cumulative {
+			for gap := range p.open[t].Acked.Gaps(r) {
+				p.covered.Add(gap)
+			}
+		} else if t == p.cumulative {
+			p.covered.Replace(r, nil)
+		}
+	}
+	if len(p.covered) > coveredMax {
+		p.covered = nil
+	}
 }
 
 // deliverable returns the offsets of r that are neither acknowledged nor withheld.
@@ -145,7 +178,7 @@ func (s *subscription) claimIndividual(acks []entryAck) (claimed cursor.Set, _ e
 			if partial(a.ackSet) && s.acked.Overlaps(r) {
 				return nil, conflict(a.From, reasonAcknowledged)
 			}
-			if s.pending.overlaps(r) {
+			if s.pending.claimed(r) {
 				return nil, conflict(a.From, reasonPending)
 			}
 			claimed.Add(r)
@@ -174,7 +207,7 @@ func (s *subscription) claimCumulative(t cursor.Transaction, acks []entryAck) (c
 		return nil, conflict(a.From, reasonPending)
 	}
 	for other, p := range s.pending.open {
-		if other != t && (p.Cumulative || slices.ContainsFunc(claimed, p.Acked.Overlaps)) {
+		if other != t && p.Cumulative {
 			return nil, conflict(a.From, reasonPending)
 		}
 	}
@@ -206,6 +239,7 @@ func (s *subscription) admitPending(p cursor.Pending) error {
 
 // prepare makes acknowledgements pending. The caller has marked the subscription as dirty.
 func (s *subscription) prepare(t cursor.Transaction, p cursor.Pending) {
+	s.pending.cover(t, p)
 	s.pending.add(t, p)
 	merge(&s.pending.unsaved, t, p)
 	for _, it := range s.itemsIn(p.Acked) {

@@ -127,6 +127,7 @@ func TestTransactions(t *testing.T) {
 	for name, test := range map[string]func(cluster){
 		"coordinators": coordinators, "sends": transactionalSends, "interleaved": interleavedSends,
 		"individual": individualAcks, "batch indexes": batchIndexAcks, "cumulative": cumulativeAcks,
+		"overlap": overlappingAcks,
 		"timeout": transactionTimeout, "seek": seekDropsPending, "rates": pendingAcksHaveARate,
 	} {
 		wg.Go(func() { t.Run(name, func(t *testing.T) { test(cluster{t, c.brokers}) }) })
@@ -259,10 +260,25 @@ func cumulativeAcks(c cluster) {
 	first, second := tc.begin(time.Minute), tc.begin(time.Minute)
 	equal(c, []wire.Code{k.ackIn(first, true, a), k.ackIn(first, true, a), k.ackIn(second, true, bc),
 		k.ackIn(second, false, a), tc.end(first, wire.Abort), k.ackIn(second, true, bc, 0b10), tc.end(second, wire.Commit)},
-		[]wire.Code{accepted, wire.TransactionConflict, wire.TransactionConflict, wire.TransactionConflict, accepted,
-			accepted, accepted})
+		[]wire.Code{accepted, wire.TransactionConflict, wire.TransactionConflict, accepted, accepted, accepted, accepted})
 	equal(c, k.send(&wire.Redeliver{}).get("b", "c").AckSet, []int64{0b10})
 	equal(c, k.ackIn(tc.begin(time.Minute), true, a), wire.TransactionConflict)
+}
+
+// Only two individual acknowledgements of a message conflict, also where a cumulative one covers them.
+func overlappingAcks(c cluster) {
+	c.create("overlap")
+	c.at("overlap").produce("overlap").write(message(0, "a"), message(1, "b"), message(2, "c")).receipts(0, 1, 2)
+	tc, k := c.connect(), c.at("overlap").subscribe("overlap")
+	a, b, last := k.get("a"), k.get("b"), k.get("c")
+	wide, narrow := tc.begin(time.Minute), tc.begin(time.Minute)
+	equal(c, []wire.Code{k.ackIn(wide, false, a), k.ackIn(narrow, false, b), k.ackIn(wide, true, last),
+		k.ackIn(wide, false, last)}, []wire.Code{accepted, accepted, accepted, accepted})
+	equal(c, []wire.Code{k.ackIn(narrow, false, a), k.ackIn(wide, false, b), k.ackIn(narrow, false, last)},
+		[]wire.Code{wire.TransactionConflict, wire.TransactionConflict, wire.TransactionConflict})
+	equal(c, []wire.Code{tc.end(wide, wire.Abort), tc.end(narrow, wire.Commit)}, []wire.Code{accepted, accepted})
+	k.send(&wire.Redeliver{}).get("a")
+	k.get("c")
 }
 
 // The transaction may time out before or after its acknowledgement. Either way the message comes again.
