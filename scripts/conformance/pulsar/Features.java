@@ -23,6 +23,7 @@ public class Features {
         check("namespaces", t -> namespaces());
         check("partitions", Features::partitions);
         check("cursors", Features::cursors);
+        check("names", Features::names);
         check("batches", Features::batches);
         check("deduplication", Features::deduplication);
         check("schemas", Features::schemas);
@@ -147,6 +148,23 @@ public class Features {
             p.send("after");
         }
         topics.delete(topic);
+    }
+
+    /** The admin client and the consumer must mean the same subscription by a name. */
+    static void names(String prefix) throws Exception {
+        var topic = prefix + ":a+b %41é";
+        var names = Set.of("app:billing", "a+b c", "tenant/ns/function", "100%", "größe");
+        admin.topics().createNonPartitionedTopic(topic);
+        for (var name : names) admin.topics().createSubscription(topic, name, MessageId.latest, true);
+        equal(Set.copyOf(admin.topics().getSubscriptions(topic)), names);
+        send(producer(topic).enableBatching(false), 2);
+        for (var name : names) {
+            admin.topics().skipMessages(topic, name, 1);
+            try (var c = client.newConsumer(Schema.STRING).topic(topic).subscriptionName(name).subscribe()) {
+                equal(next(c).getValue(), "m1");
+            }
+            admin.topics().deleteSubscription(topic, name);
+        }
     }
 
     static void batches(String prefix) throws Exception {

@@ -50,7 +50,7 @@ func peek(q *request, t *admin.Topic, s pulsar.Stats) (any, error) {
 	if err != nil || n < 1 || n > peekMax {
 		return nil, refuse(http.StatusPreconditionFailed, "the position must be from 1 to %d", peekMax)
 	}
-	sub, err := q.subscription(s)
+	sub, err := q.peeked(t, s)
 	if err != nil || sub.Backlog == 0 {
 		return nil, cmp.Or(err, errNoMessage)
 	}
@@ -64,6 +64,24 @@ func peek(q *request, t *admin.Topic, s pulsar.Stats) (any, error) {
 	}
 	// For the first position, a leader of an earlier release answers with the start of the log.
 	return q.entry(t, max(id, sub.MarkDelete+1))
+}
+
+// peeked returns the subscription of a peek. As in Pulsar, a missing one is created at the earliest message.
+func (q *request) peeked(t *admin.Topic, s pulsar.Stats) (pulsar.SubscriptionStats, error) {
+	sub, err := q.subscription(s)
+	if err == nil || q.fromBrowser() {
+		return sub, err
+	}
+	err = q.alterAll(t, pulsar.AlterRequest{Ref: pulsar.Ref{Subscription: q.subscriptionName()}, Action: pulsar.Create,
+		To: pulsar.Position{Entry: pulsar.Earliest}, Ledger: t.Ledger})
+	if err != nil && api.CodeOf(err) != pulsar.CodeExists {
+		return sub, err
+	}
+	s, err = pulsar.Describe(q.ctx, q.broker, t.TopicPartition)
+	if err != nil {
+		return sub, err
+	}
+	return q.subscription(s)
 }
 
 // entry returns the entry that spans an offset. The caller has waited for the quota.

@@ -70,8 +70,9 @@ func editProperties(q *request, p *policies) error {
 	return nil
 }
 
+// normalized removes an undefined strategy. Pulsar reads every unknown name as that.
 func normalized(p policies) policies {
-	if p.Compatibility != nil && *p.Compatibility == undefinedStrategy {
+	if p.Compatibility != nil && !admin.IsStrategy(*p.Compatibility) {
 		p.Compatibility = nil
 	}
 	return p

@@ -72,6 +72,9 @@ func (q *request) decode(into any) error {
 
 func (q *request) flag(name string) bool { return strings.EqualFold(q.URL.Query().Get(name), "true") }
 
+// fromBrowser is true for a request that must create nothing by GET, because a foreign site may have caused it.
+func (q *request) fromBrowser() bool { return q.Header.Get("Sec-Fetch-Site") != "" }
+
 func (q *request) number(name string) (int64, error) {
 	n, err := strconv.ParseInt(q.PathValue(name), 10, 64)
 	if err != nil || n < 0 {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"net/http"
+	"net/url"
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -29,11 +30,20 @@ func subscriptionProperties(q *request, t *admin.Topic) (any, error) {
 	return orEmpty(s.Properties), cmp.Or(err, missing)
 }
 
+// subscriptionName decodes the name a second time, as Pulsar does, because Java's admin client encodes it twice.
+func (q *request) subscriptionName() string {
+	once := q.PathValue("subscription")
+	if twice, err := url.QueryUnescape(once); err == nil {
+		return twice
+	}
+	return once
+}
+
 // subscription finds the subscription that the path names.
 func (q *request) subscription(parts ...pulsar.Stats) (pulsar.SubscriptionStats, error) {
 	for _, part := range parts {
 		for _, s := range part.Subscriptions {
-			if s.Name == q.PathValue("subscription") {
+			if s.Name == q.subscriptionName() {
 				return s, nil
 			}
 		}
@@ -44,7 +54,7 @@ func (q *request) subscription(parts ...pulsar.Stats) (pulsar.SubscriptionStats,
 // alter returns a handler that changes a subscription. parse, which may be nil, completes the request.
 func alter(action pulsar.Action, parse func(*request, *pulsar.AlterRequest) error) handler {
 	return func(q *request) (any, error) {
-		req := pulsar.AlterRequest{Ref: pulsar.Ref{Subscription: q.PathValue("subscription")}, Action: action,
+		req := pulsar.AlterRequest{Ref: pulsar.Ref{Subscription: q.subscriptionName()}, Action: action,
 			To: pulsar.Position{Entry: pulsar.Latest}, Force: q.flag("force")}
 		if parse != nil {
 			if err := parse(q, &req); err != nil {
@@ -87,9 +97,6 @@ func (q *request) alterAll(t *admin.Topic, req pulsar.AlterRequest) (err error) 
 }
 
 func toMessage(q *request, req *pulsar.AlterRequest) error {
-	if q.flag("replicated") {
-		return refuse(http.StatusPreconditionFailed, "Flotilla does not support replicated subscriptions")
-	}
 	id := struct {
 		LedgerID   *int64
 		EntryID    int64

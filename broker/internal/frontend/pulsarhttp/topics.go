@@ -78,8 +78,7 @@ func (q *request) create(ns *admin.Namespace, m topicMetadata) error {
 }
 
 func getPartitions(q *request) (any, error) {
-	// A foreign site can make a browser send a GET request.
-	t, err := q.topic(q.flag("checkAllowAutoCreation") && q.Header.Get("Sec-Fetch-Site") == "")
+	t, err := q.topic(q.flag("checkAllowAutoCreation") && !q.fromBrowser())
 	if err != nil {
 		return nil, err
 	}

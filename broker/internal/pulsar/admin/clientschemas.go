@@ -57,6 +57,9 @@ func (s *Service) CheckSchema(
 	_, err = subject.Get(ctx, -1)
 	if err == ErrNoSchema && !subject.topic.foreign {
 		err := subject.adopt(ctx, schema)
+		if errors.Is(err, ErrInvalidSchema) { // Pulsar admits such a consumer as one without a schema
+			return false, nil
+		}
 		unregistered = err == errMayNotRegister
 		if err != nil && !unregistered {
 			return false, err

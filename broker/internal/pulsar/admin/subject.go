@@ -32,6 +32,9 @@ var strategies = map[string]schemas.Level{
 	"FULL": schemas.Full, "FULL_TRANSITIVE": schemas.FullTransitive,
 }
 
+// IsStrategy reports whether a name is that of a schema compatibility strategy.
+func IsStrategy(name string) bool { return strategies[name] != "" }
+
 // Subject has the schemas of a topic, as the registry's subject TOPIC-value.
 type Subject struct {
 	Strategy string
