@@ -6,6 +6,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/cursor"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/stored"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -40,6 +41,7 @@ func (c *consumer) visible(e *pulsar.Entry) *pulsar.Entry {
 	if len(part.Records) == 0 {
 		return nil
 	}
+	stored.InheritOrigin(&part.Records[0], &e.Records[0])
 	return &part
 }
 

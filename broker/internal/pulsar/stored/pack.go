@@ -28,6 +28,14 @@ func Origin(r *record.Record, m *wire.Metadata) bool {
 	return false
 }
 
+// InheritOrigin lets a later record of a batch stand in for the first, which a consumer does not get. It does not write
+// to the memory of r's headers, which other consumers share.
+func InheritOrigin(r, first *record.Record) {
+	if b, ok := first.Header(metadataHeader); ok && r.Offset != first.Offset {
+		r.Headers = append(slices.Clip(r.Headers), record.HeaderField{Key: metadataHeader, Value: b})
+	}
+}
+
 // Append appends an entry's metadata, with its size, and its payload. It compresses an entry that exceeds maxBytes.
 // Any client can write any header, so invalid ones are ignored.
 func Append(b []byte, e *pulsar.Entry, maxBytes int) []byte {
