@@ -17,6 +17,8 @@ const (
 	patternBytesMax = 512
 	// patternSizeMax limits the operators, characters and class ranges of a pattern, with repetitions written out.
 	patternSizeMax = 2000
+	// classRunesPerElement makes room for Unicode classes such as \p{L}, which has over 600 ranges.
+	classRunesPerElement = 8
 )
 
 // pattern selects persistent topics by TENANT/NAMESPACE/TOPIC, without a partition's suffix.
@@ -52,6 +54,9 @@ func compilePattern(text string) (pattern, error) {
 
 func patternSize(re *syntax.Regexp) int {
 	size := 1 + len(re.Rune)
+	if re.Op == syntax.OpCharClass {
+		size = 2 + len(re.Rune)/classRunesPerElement
+	}
 	for _, sub := range re.Sub {
 		size += patternSize(sub) * max(re.Min, re.Max, 1)
 	}

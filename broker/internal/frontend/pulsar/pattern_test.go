@@ -12,7 +12,8 @@ var orders = admin.Name{Tenant: "t", Namespace: "n", Local: "orders"}
 
 func TestPatterns(t *testing.T) {
 	for text, want := range map[string]bool{"persistent://t/n/ord.*": true, `\Qpersistent://t/n/orders\E`: true,
-		"t/n/(order|orders)": true, "t/n/o.*?": true, "t/n/order": false, "n/orders": false} {
+		"t/n/(order|orders)": true, "t/n/o.*?": true, "t/n/order": false, "n/orders": false,
+		`t/n/\p{L}{1,2}d\p{L}+`: true} {
 		if p, err := compilePattern(text); err != nil || p.matches(orders) != want {
 			t.Errorf("%s: want %t, error %v", text, want, err)
 		}
