@@ -38,6 +38,8 @@ type conn struct {
 	consumers handles[consumer]
 	watchers  handles[watcher]
 	writing   sync.Mutex
+	// highestProducer is the highest producer ID that the client has asked for, or nil. The reader owns the field.
+	highestProducer *uint64
 }
 
 func (s *listener) serve(nc *server.Client) {

@@ -13,7 +13,7 @@ func (w *pipeline) stop(err error) {
 	if api.CodeOf(err) != api.CodeStorageFull || len(w.queue) == 0 || w.ctx.Err() != nil {
 		return
 	}
-	if full := w.conn.server.host.CheckDisk(w.target.TopicPartition); full != nil {
+	if full := w.checkDisk(); full != nil {
 		w.conn.send(&wire.SendError{ProducerID: w.id, Sequence: w.queue[0].send.Sequence, Code: wire.PersistenceError,
 			Message: err.Error()})
 	}
@@ -21,9 +21,12 @@ func (w *pipeline) stop(err error) {
 
 // checkReconnection refuses a producer that reconnects while the disk is full. The C++ client and those built on it
 // restart the send timeout with each reconnection that succeeds, so their send would never end.
-func (p *producer) checkReconnection(t target) error {
+func (p *producer) checkReconnection() error {
 	if p.epoch == 0 {
 		return nil
 	}
-	return p.conn.server.host.CheckDisk(t.TopicPartition)
+	return p.checkDisk()
 }
+
+// checkDisk uses the partition's stored name, because the name that a tenant's user knows lacks the tenant's prefix.
+func (p *producer) checkDisk() error { return p.conn.server.host.CheckDisk(p.topic.history.tp) }

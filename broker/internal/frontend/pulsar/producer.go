@@ -62,6 +62,9 @@ func (c *conn) createProducer(f *frame, r *wire.Producer) error {
 		old.stop(errClientClosed)
 		c.producers.remove(p.id, old)
 	}
+	if c.highestProducer == nil || p.id > *c.highestProducer {
+		c.highestProducer = new(p.id)
+	}
 	err := c.producers.add(p.id, p)
 	return request(c, f, r.RequestID, func(ctx context.Context, r *wire.Producer) (any, error) {
 		if err == nil {
@@ -100,9 +103,6 @@ func (p *producer) start(ctx context.Context, r *wire.Producer, t target) error 
 	if err := leader.CheckBacklog(ctx); err != nil {
 		return err
 	}
-	if err := p.checkReconnection(t); err != nil {
-		return err
-	}
 	version, err := c.server.admin.AddSchema(ctx, t.broker, t.name, schemaOf(r.Schema))
 	if err != nil {
 		return err
@@ -116,6 +116,9 @@ func (p *producer) start(ctx context.Context, r *wire.Producer, t target) error 
 		}
 	}
 	if p.topic, err = c.server.topicOf(leader, t); err != nil {
+		return err
+	}
+	if err := p.checkReconnection(); err != nil {
 		return err
 	}
 	p.target = t
@@ -246,8 +249,12 @@ func (c *conn) closeProducer(f *frame, r *wire.CloseProducer) error {
 	})
 }
 
-// publish drops the sends of a producer that the broker has closed. The client repeats them after it reconnects.
+// publish drops the sends of a producer that the broker has closed. The client repeats them after it reconnects. As in
+// Pulsar, a send for a producer that the connection cannot have had closes it, because no receipt would ever come.
 func (c *conn) publish(f *frame, r *wire.Send) error {
+	if c.highestProducer == nil || r.ProducerID > *c.highestProducer {
+		return errors.New("a send names an unknown producer")
+	}
 	accepted := false
 	if p := c.producers.get(r.ProducerID); p != nil {
 		e := newEntry(f, r, p)

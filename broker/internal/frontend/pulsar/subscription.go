@@ -83,7 +83,7 @@ func (c *conn) redeliver(r *wire.Redeliver) {
 func (c *conn) unsubscribe(ctx context.Context, r *wire.Unsubscribe) (any, error) {
 	k := c.attached(r.ConsumerID)
 	if k == nil {
-		return nil, errNoConsumer
+		return nil, refuse(wire.MetadataError, "%v", errNoConsumer)
 	}
 	k.unsubscribing.Lock()
 	defer k.unsubscribing.Unlock()

@@ -216,11 +216,11 @@ func malformed(c cluster) {
 	dial(c, addr, nil).refused(&wire.Connect{}, wire.UnsupportedVersion)
 	for _, frame := range [][]byte{
 		make([]byte, 8), {0x7f, 0, 0, 0, 0, 0, 0, 1}, {0, 0, 0, 5, 0, 0, 0, 9, 1}, wire.Append(nil, hello("", "")),
-		wire.AppendAs(nil, 99, &wire.Ping{}), wire.AppendAs(nil, 5, &wire.Ping{}),
+		wire.AppendAs(nil, 99, &wire.Ping{}), wire.AppendAs(nil, 5, &wire.Ping{}), message(0, "no producer"),
 	} {
 		c.connect().write(frame).closed()
 	}
-	p := c.connect().write(message(0, "no producer")).send(&wire.Flow{}).send(&wire.Ack{})
+	p := c.connect().send(&wire.Flow{}).send(&wire.Ack{})
 	p.refused(&wire.Seek{}, wire.ConsumerNotFound)
 	expect[wire.Pong](p.send(&wire.Ping{}))
 }
