@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,6 +27,9 @@ func (r response) ok() bool { return r.status/100 == 2 }
 
 func (s *session) namespacePath() string { return "/admin/v2/namespaces/" + s.namespace }
 func (s *session) topicsPath() string    { return "/admin/v2/persistent/" + s.namespace }
+
+// subscriptionPath escapes a step's name a second time, as Java's admin client does.
+func subscriptionPath(name string) string { return "/subscription/" + escaped(name) }
 
 var httpClient = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 32}}
 
@@ -79,6 +83,9 @@ func compact(value any) string {
 	return strings.NewReplacer(`\"`, "`", `"`, "'").Replace(string(text))
 }
 
+// ownTopic matches the topics that Pulsar creates in a namespace for itself.
+var ownTopic = regexp.MustCompile(`/__(change_events|transaction_buffer_snapshot)`)
+
 // stable removes timestamps and Pulsar's own topics, and sorts lists.
 func stable(value any) any {
 	switch v := value.(type) {
@@ -88,7 +95,7 @@ func stable(value any) any {
 			v[key] = stable(v[key])
 		}
 	case []any:
-		v = slices.DeleteFunc(v, func(item any) bool { return strings.Contains(compact(item), "/__change_events") })
+		v = slices.DeleteFunc(v, func(item any) bool { return ownTopic.MatchString(compact(item)) })
 		for i := range v {
 			v[i] = stable(v[i])
 		}
@@ -131,7 +138,7 @@ func (s *session) moveCursor(call harness.Call) []string {
 	if id == nil {
 		return []string{"not possible"}
 	}
-	method, path := http.MethodPost, s.topicsPath()+"/"+call.Arg(1)+"/subscription/"+call.Arg(2)
+	method, path := http.MethodPost, s.topicsPath()+"/"+call.Arg(1)+subscriptionPath(call.Arg(2))
 	body := object{"ledgerId": id.LedgerID(), "entryId": id.EntryID()}
 	if call.Bool("excluded") {
 		body["excluded"] = true

@@ -49,14 +49,15 @@ func (s *session) subscribe(call harness.Call) []string {
 }
 
 func (s *session) consumerOptions(call harness.Call) pulsar.ConsumerOptions {
-	o := pulsar.ConsumerOptions{Name: call.Arg(0), SubscriptionName: call.Arg(2), Schema: schemaOf(call.Step),
+	o := pulsar.ConsumerOptions{Name: call.Arg(0), SubscriptionName: unescaped(call.Arg(2)), Schema: schemaOf(call.Step),
 		Type: subscriptionTypes[call.Option("type")], PriorityLevel: call.Int("priority", 0),
 		ReceiverQueueSize: call.Int("queue", 0), ReadCompacted: call.Bool("compacted"),
 		EnableBatchIndexAcknowledgment: call.Bool("index-acks"), AckWithResponse: call.Bool("receipts"),
 		Properties: pairs(call.Option("properties")), SubscriptionProperties: pairs(call.Option("subscription-properties")),
 		StartMessageIDInclusive: call.Bool("inclusive"), AckGroupingOptions: &pulsar.AckGroupingOptions{MaxSize: 1},
 		NackRedeliveryDelay: 30 * time.Millisecond, NackPrecisionBit: new(int64(1)), BackOffPolicyFunc: newPromptly,
-		AutoDiscoveryPeriod: time.Hour}
+		AutoDiscoveryPeriod: time.Hour, Decryption: decryptionOf(call.Step),
+		ReplicateSubscriptionState: call.Bool("replicated")}
 	switch topics := strings.Split(call.Arg(1), ","); {
 	case call.Bool("pattern"):
 		o.TopicsPattern = s.topic(call.Arg(1))
@@ -117,7 +118,7 @@ func (s *session) read(call harness.Call) []string {
 	}
 	reader, err := s.client(call).CreateReader(pulsar.ReaderOptions{Topic: s.topic(call.Arg(1)), Name: call.Arg(0),
 		SubscriptionName: "of-" + call.Arg(0), StartMessageID: start, StartMessageIDInclusive: call.Bool("inclusive"),
-		Schema: schemaOf(call.Step), BackoffPolicyFunc: newPromptly})
+		Schema: schemaOf(call.Step), BackoffPolicyFunc: newPromptly, Decryption: decryptionOf(call.Step)})
 	if err != nil {
 		return []string{outcome(err)}
 	}
@@ -224,7 +225,7 @@ func (c *consumer) next() pulsar.Message {
 func (c *consumer) describe(m pulsar.Message) string {
 	s, label, id := c.session, labelOf(m.Payload()), m.ID()
 	l, topic := line{label}, s.local(m.Topic())
-	if topic != c.step.Arg(1) {
+	if topic != unescaped(c.step.Arg(1)) {
 		add(&l, "topic", topic)
 	}
 	add(&l, "null", m.IsNullValue())

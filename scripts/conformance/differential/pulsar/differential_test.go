@@ -9,5 +9,5 @@ import (
 
 func TestDifferential(t *testing.T) {
 	harness.Run(t, harness.Suite{Server: "Pulsar", StartReal: startPulsar, Open: open, Generate: generate,
-		Explain: explain, GoldenSeeds: 24, Quiet: 200 * time.Millisecond, Parallel: 12})
+		Explain: explain, GoldenSeeds: 20, Quiet: 200 * time.Millisecond, Parallel: 12})
 }

@@ -4,30 +4,55 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 
 	"github.com/flotilla-log/flotilla/scripts/conformance/differential/harness"
 )
 
-// generate makes a scenario about messages, or in one of four cases about schemas.
+// generate makes a scenario about the messages of one topic, about several topics, or about schemas.
 func generate(random *rand.Rand) harness.Scenario {
 	g := &generator{script: script{random: random}}
 	length := 15 + random.IntN(24)
-	if random.IntN(4) == 0 {
+	if g.oneIn(5) {
 		return g.schemaScenario(length)
 	}
 	g.batches, g.deadLetters = g.oneIn(2), g.oneIn(4)
 	g.indexAcks = g.batches && g.oneIn(2)
-	if g.deadLetters {
-		g.step("consumer", "d", "dead", "keep")
+	g.encryption, g.schema = g.sometimes(5, "encrypted=true"), g.sometimes(4, "schema=STRING")
+	g.indexAcks = g.indexAcks && g.encryption == "" // encrypted-index-acks
+	g.topic, g.subscriptions = g.topicName("a"), []string{g.subscriptionName("s1"), g.subscriptionName("s2")}
+	g.keys = []string{g.text(), g.text(), g.text(), g.text()}
+	switch {
+	case g.oneIn(5):
+		return g.topicsScenario(length * 2 / 3)
+	case g.oneIn(8):
+		return g.nonPersistentScenario(length / 2)
 	}
+	return g.messageScenario(length)
+}
+
+func (g *generator) messageScenario(length int) harness.Scenario {
+	if g.deadLetters {
+		g.step("consumer", "d", "dead", "keep", g.schema)
+	}
+	g.transactions, g.anyOrder = g.oneIn(4), g.sometimes(4, "any-order=true")
 	g.createTopic()
 	g.openProducer()
 	g.openConsumer()
 	moves := []func(){g.send, g.send, g.send, g.send, g.send, g.ack, g.ack, g.ack, g.nack, g.nack, g.openProducer,
 		g.openConsumer, g.openConsumer, g.openReader, g.close, g.reopen, g.reopen, g.seek, g.moveCursor, g.skip,
-		g.unsubscribe, g.unload, g.inspect, g.inspect, g.toggleDeduplication, g.alterTopic}
+		g.unsubscribe, g.unload, g.inspect, g.inspect, g.toggleDeduplication, g.alterTopic, g.takeOver}
+	if g.deadLetters {
+		moves = append(moves, g.retry)
+	}
+	if g.transactions {
+		moves = append(moves, g.transact, g.transact, g.transact)
+	}
 	for len(g.steps) < length {
-		harness.Pick(random, moves...)()
+		harness.Pick(g.random, moves...)()
+	}
+	if g.oneIn(2) && !g.hasChunks && g.encryption == "" { // opaque-compaction
+		g.compact()
 	}
 	return harness.Scenario{Steps: g.steps}
 }
@@ -54,10 +79,15 @@ func when(condition bool, word string) string {
 	return ""
 }
 
-// generator works on the topic "a". It knows what may be open, so that each step has only one possible answer.
+// generator works on one topic. It knows what may be open, so that each step has only one possible answer.
 type generator struct {
 	script
-	batches, indexAcks, deadLetters bool
+	batches, indexAcks, deadLetters, transactions bool
+
+	topic               string
+	subscriptions, keys []string
+	// These are options of all producers and consumers, or empty.
+	encryption, schema, domain, anyOrder string
 
 	hasChunks     bool // which may be compressed
 	partitions    int  // 0: not partitioned
@@ -66,7 +96,7 @@ type generator struct {
 	consumers     []plannedConsumer
 	messages      []string
 	durable       map[string]bool // the subscriptions that certainly exist
-	deduplication int             // how often the policy was changed
+	deduplication bool
 }
 
 type plannedProducer struct {
@@ -88,14 +118,14 @@ func (g *generator) label(prefix string) string {
 func (g *generator) createTopic() {
 	g.partitions, g.durable = harness.Pick(g.random, 0, 0, 0, 1, 2), map[string]bool{}
 	if g.partitions == 0 {
-		g.step("topic", "PUT", "a", g.broker())
+		g.step("topic", "PUT", g.topic, g.broker())
 	} else {
-		g.step("topic", "PUT", "a/partitions", fmt.Sprint("body=", g.partitions), g.broker())
+		g.step("topic", "PUT", g.topic+"/partitions", fmt.Sprint("body=", g.partitions), g.broker())
 	}
 }
 
 // part names the topic, or its first partition.
-func (g *generator) part() string { return "a" + when(g.partitions > 0, "-partition-0") }
+func (g *generator) part() string { return g.topic + when(g.partitions > 0, "-partition-0") }
 
 func (g *generator) openProducer() {
 	if len(g.producers) == 3 {
@@ -105,18 +135,24 @@ func (g *generator) openProducer() {
 	p := plannedProducer{g.label("p"), name != "", batches, !batches && g.oneIn(4)}
 	// A producer that some partitions refuse may hold the others for a moment.
 	exclusive := g.partitions == 0 && g.oneIn(8)
+	// The Go client does not escape these characters in an HTTP lookup.
+	byHTTP := g.oneIn(5) && !strings.ContainsAny(unescaped(g.topic), `;+%\`)
 	g.producers = append(g.producers, p)
 	g.hasChunks = g.hasChunks || p.chunks
-	g.step("producer", p.label, "a", when(p.named, "name="+name), when(batches, "batches=true"),
-		when(p.chunks, "chunks=true"), when(exclusive, "mode=exclusive"), g.sometimes(6, "lookup=http"),
-		g.sometimes(3, "compression="+g.pick("lz4", "zlib", "zstd", "snappy")), g.broker())
+	g.step("producer", p.label, g.topic, when(p.named, "name="+name), when(batches, "batches=true"),
+		when(p.chunks, "chunks=true"), when(exclusive, "mode=exclusive"), when(byHTTP, "lookup=http"),
+		g.sometimes(3, "compression="+g.pick("lz4", "zlib", "zstd", "snappy")), g.sometimes(5, "properties="+g.properties()),
+		when(!g.oneIn(4), g.encryption), g.schema, g.domain, g.broker())
 }
 
 func (g *generator) send() {
 	if len(g.producers) == 0 {
 		g.openProducer()
 	}
-	p := harness.Pick(g.random, g.producers...)
+	g.sendWith(harness.Pick(g.random, g.producers...), "")
+}
+
+func (g *generator) sendWith(p plannedProducer, option string) {
 	words := []string{p.label}
 	for range 1 + g.random.IntN(3) {
 		words = append(words, g.label("m"))
@@ -124,9 +160,9 @@ func (g *generator) send() {
 	g.messages = append(g.messages, words[1:]...)
 	// Key_Shared places a message without a key by its producer's name, which the server may have chosen.
 	// Batches have no ordering key (batch-ordering-key), and chunks no chosen sequence ID (duplicate-chunks).
-	g.step("send", append(words, when(!p.named || g.oneIn(2), "key="+g.pick("k1", "k2", "k3", "k4")),
-		when(!p.batches && g.oneIn(4), "ordering-key="+g.pick("k1", "k2")),
-		g.sometimes(5, "properties=a:1"),
+	g.step("send", append(words, when(!p.named || g.oneIn(2), "key="+g.pick(g.keys...)),
+		when(!p.batches && g.oneIn(4), "ordering-key="+g.pick(g.keys...)),
+		g.sometimes(3, "properties="+g.properties()), g.sometimes(12, "null=true"), g.sometimes(8, "local=true"), option,
 		g.sometimes(5, "event-time=1234"), g.sometimes(8, "delay=1h"), when(p.chunks && g.oneIn(2), "size=2500"),
 		when(!p.chunks && g.oneIn(4), fmt.Sprint("sequence=", g.random.IntN(12))),
 		when(g.partitions > 1, fmt.Sprint("partition=", g.random.IntN(max(g.partitions, 1)))))...)
@@ -140,8 +176,9 @@ func (g *generator) members(subscription string) []plannedConsumer {
 // openConsumer gives the consumers of a subscription different priorities or hash ranges. Pulsar does not define which
 // of several equal consumers gets a message (failover-choice).
 func (g *generator) openConsumer() {
-	c := plannedConsumer{label: g.label("c"), subscription: g.pick("s", "s", "t", "volatile"),
-		kind: g.pick("exclusive", "shared", "shared", "failover", "key", "sticky"), priority: g.random.IntN(2)}
+	c := plannedConsumer{label: g.label("c"),
+		subscription: g.pick(g.subscriptions[0], g.subscriptions[0], g.subscriptions[1], "volatile"),
+		kind:         g.pick("exclusive", "shared", "shared", "failover", "key", "sticky"), priority: g.random.IntN(2)}
 	others, refused := g.members(c.subscription), false
 	if len(others) > 0 {
 		first := others[0]
@@ -161,11 +198,13 @@ func (g *generator) openConsumer() {
 	if c.kind == "sticky" {
 		kind = "type=key"
 	}
-	g.step("consumer", c.label, "a", c.subscription, kind, fmt.Sprint("priority=", c.priority),
+	g.step("consumer", c.label, g.topic, c.subscription, kind, fmt.Sprint("priority=", c.priority),
 		when(c.kind == "sticky", "ranges="+[]string{"0,30000", "30001,65535"}[c.priority]),
 		when(c.subscription == "volatile", "durable=false"), g.sometimes(2, "from=earliest"),
 		when(g.indexAcks && !g.oneIn(4), "index-acks=true"), g.sometimes(3, "receipts=true"),
-		g.sometimes(3, "inclusive=true"), when(g.deadLetters && c.kind == "shared", "max-deliveries=2"), g.broker())
+		g.sometimes(3, "inclusive=true"), when(g.deadLetters && c.kind == "shared", "max-deliveries=2"),
+		g.sometimes(5, "properties="+g.properties()), g.sometimes(5, "subscription-properties="+g.properties()),
+		g.sometimes(8, "replicated=true"), when(kind == "type=key", g.anyOrder), g.encryption, g.schema, g.broker())
 }
 
 func (g *generator) position() string {
@@ -181,7 +220,7 @@ func (g *generator) openReader() {
 	}
 	c := plannedConsumer{label: g.label("r")}
 	g.consumers = append(g.consumers, c)
-	g.step("reader", c.label, "a", g.position(), g.sometimes(2, "inclusive=true"), g.broker())
+	g.step("reader", c.label, g.topic, g.position(), g.sometimes(2, "inclusive=true"), g.encryption, g.schema, g.broker())
 }
 
 // subscriber returns a consumer that is no reader.
@@ -235,6 +274,13 @@ func (g *generator) close() {
 	}
 }
 
+func (g *generator) closeAll() {
+	for _, label := range g.open() {
+		g.forget(label)
+		g.step("close", label)
+	}
+}
+
 // reopen leaves out consumers with a peer, which may or may not get messages in the meantime.
 func (g *generator) reopen() {
 	if c, ok := g.subscriber(); ok && g.alone(c.subscription) {
@@ -256,22 +302,22 @@ func (g *generator) seek() {
 }
 
 func (g *generator) moveCursor() {
-	switch subscription := g.pick("s", "t"); {
+	switch subscription := g.pick(g.subscriptions...); {
 	case !g.durable[subscription] && g.partitions == 0:
 		g.durable[subscription] = true
-		g.step("cursor", "create", "a", subscription, g.position(), g.broker())
+		g.step("cursor", "create", g.topic, subscription, g.position(), g.broker())
 	case !g.alone(subscription):
 	case g.partitions > 0 || g.oneIn(3): // reset-partitioned
-		g.step("cursor", "reset", "a", subscription, g.position(), "by=time", g.broker())
+		g.step("cursor", "reset", g.topic, subscription, g.position(), "by=time", g.broker())
 	default:
-		g.step("cursor", "reset", "a", subscription, g.position(), g.sometimes(3, "excluded=true"), g.broker())
+		g.step("cursor", "reset", g.topic, subscription, g.position(), g.sometimes(3, "excluded=true"), g.broker())
 	}
 }
 
 func (g *generator) skip() {
-	path := "/subscription/" + g.pick("s", "t")
+	path := subscriptionPath(g.pick(g.subscriptions...))
 	if g.batches || g.oneIn(3) { // counting-batches
-		g.step("topic", "POST", "a"+path+"/skip_all", g.broker())
+		g.step("topic", "POST", g.topic+path+"/skip_all", g.broker())
 	} else {
 		g.step("topic", "POST", fmt.Sprint(g.part(), path, "/skip/", 1+g.random.IntN(3)), g.broker())
 	}
@@ -283,7 +329,7 @@ func (g *generator) unsubscribe() {
 		return
 	}
 	if g.oneIn(3) {
-		g.step("topic", "DELETE", "a/subscription/"+c.subscription, g.broker())
+		g.step("topic", "DELETE", g.topic+subscriptionPath(c.subscription), g.broker())
 		return
 	}
 	if g.alone(c.subscription) {
@@ -294,31 +340,74 @@ func (g *generator) unsubscribe() {
 }
 
 func (g *generator) unload() {
-	if !g.indexAcks && g.alone("s") && g.alone("t") && g.alone("volatile") { // index-acks-stored
-		g.step("topic", "PUT", "a/unload", g.broker())
+	alone := g.alone(g.subscriptions[0]) && g.alone(g.subscriptions[1]) && g.alone("volatile")
+	if !g.indexAcks && alone { // index-acks-stored
+		g.step("topic", "PUT", g.topic+"/unload", g.broker())
 	}
 }
 
 func (g *generator) inspect() {
-	switch subscription := g.pick("s", "t"); {
+	switch subscription := g.pick(g.subscriptions...); {
 	case g.oneIn(5) && len(g.consumers) > 0:
 		g.step("last", harness.Pick(g.random, g.consumers...).label)
-	case g.oneIn(2) && g.durable[subscription] && !g.hasChunks: // peek-missing, server-errors
+	case g.oneIn(2) && !g.hasChunks && g.encryption == "": // server-errors
 		g.step("peek", g.part(), subscription, fmt.Sprint(1+g.random.IntN(3)), g.broker())
 	case g.batches: // counting-batches
-		g.step("get", "topic", "a/subscriptions", g.broker())
+		g.step("get", "topic", g.topic+"/subscriptions", g.broker())
 	default:
 		g.step("stats", g.part(), g.broker())
 	}
 }
 
-// toggleDeduplication turns it on, and later off for good. Unlike Pulsar, Flotilla would remember the sequence IDs of
-// idle producers if it were turned on again.
 func (g *generator) toggleDeduplication() {
-	if g.deduplication == 0 || g.deduplication == 1 && g.oneIn(3) {
-		g.deduplication++
-		g.step("namespace", "POST", "deduplication", fmt.Sprint("body=", g.deduplication == 1), g.broker())
+	g.deduplication = !g.deduplication
+	g.step("namespace", "POST", "deduplication", fmt.Sprint("body=", g.deduplication), g.broker())
+}
+
+// transact aborts no sends (aborted-go-sends), and acknowledges no part of a batch (aborted-go-index-acks).
+func (g *generator) transact() {
+	label, end := g.label("x"), g.pick("commit", "commit", "abort")
+	g.step("begin", label)
+	if c, ok := g.subscriber(); ok && g.durable[c.subscription] && len(g.messages) > 0 && !g.batches {
+		g.step("ack", c.label, g.recent(), "txn="+label)
 	}
+	for _, p := range g.producers {
+		if end == "commit" && !p.batches && !p.chunks {
+			g.sendWith(p, "txn="+label)
+		}
+	}
+	g.step(end, label)
+}
+
+// retry sends a new message through the retry topic to the dead-letter topic.
+func (g *generator) retry() {
+	label := g.label("c")
+	g.step("consumer", label, g.topic, label, "type=shared", "max-deliveries=1", "retry=true", g.encryption, g.schema)
+	g.send()
+	last := g.messages[len(g.messages)-1]
+	g.step("later", label, last)
+	g.step("later", label, last)
+	g.step("close", label)
+}
+
+// takeOver replaces the producers by one that has waited for exclusive access.
+func (g *generator) takeOver() {
+	if g.partitions > 0 || g.oneIn(2) {
+		return
+	}
+	next := plannedProducer{label: g.label("p")}
+	g.step("producer", next.label, g.topic, "mode=wait", g.encryption, g.schema, g.broker())
+	for _, p := range g.producers {
+		g.step("close", p.label)
+	}
+	g.producers = []plannedProducer{next}
+}
+
+// compact ends a scenario, because the statistics of the subscription __compaction differ.
+func (g *generator) compact() {
+	g.step("topic", "PUT", g.part()+"/compaction", g.broker())
+	g.step("compacted", g.part())
+	g.step("consumer", g.label("c"), g.part(), "table", "compacted=true", "from=earliest", g.encryption, g.schema)
 }
 
 // alterTopic adds a partition, or deletes the topic and creates it again. Clients close first, since they would
@@ -327,11 +416,8 @@ func (g *generator) alterTopic() {
 	if !g.oneIn(2) {
 		return
 	}
-	path := "a" + when(g.partitions > 0, "/partitions")
-	for _, label := range g.open() {
-		g.forget(label)
-		g.step("close", label)
-	}
+	path := g.topic + when(g.partitions > 0, "/partitions")
+	g.closeAll()
 	if g.partitions > 0 && g.oneIn(2) {
 		g.partitions++
 		g.step("topic", "POST", path, fmt.Sprint("body=", g.partitions), g.broker())

@@ -103,7 +103,7 @@ var messageLabel = regexp.MustCompile(`m[0-9]+`)
 
 // peek is "peek TOPIC SUBSCRIPTION POSITION". With headers=true the answer has the message's metadata.
 func (s *session) peek(call harness.Call) []string {
-	path := fmt.Sprintf("%s/%s/subscription/%s/position/%s", s.topicsPath(), call.Arg(0), call.Arg(1), call.Arg(2))
+	path := fmt.Sprintf("%s/%s%s/position/%s", s.topicsPath(), call.Arg(0), subscriptionPath(call.Arg(1)), call.Arg(2))
 	return call.Settle(func() []string {
 		r := s.request(call.Context, call.Int("broker", 0), http.MethodGet, path, "")
 		if !r.ok() {

@@ -43,7 +43,7 @@ var (
 )
 
 // createProducer is "producer LABEL TOPIC". Its options are name, mode, batches, chunks, compression, properties, and
-// those of schemaOf. With mode=wait the outcome is an event.
+// those of schemaOf and encryptionOf. With mode=wait the outcome is an event.
 func (s *session) createProducer(call harness.Call) []string {
 	label := call.Arg(0)
 	if s.producers[label] != nil {
@@ -54,7 +54,7 @@ func (s *session) createProducer(call harness.Call) []string {
 		ProducerAccessMode: accessModes[call.Option("mode")], CompressionType: compressions[call.Option("compression")],
 		DisableBatching: !call.Bool("batches"), BatchingMaxPublishDelay: time.Hour, Schema: schemaOf(call.Step),
 		Properties: pairs(call.Option("properties")), SendTimeout: operationTimeout / 2, BackOffPolicyFunc: newPromptly,
-		PartitionsAutoDiscoveryInterval: time.Hour,
+		PartitionsAutoDiscoveryInterval: time.Hour, Encryption: encryptionOf(call.Step),
 		MessageRouter: func(_ *pulsar.ProducerMessage, topic pulsar.TopicMetadata) int {
 			return int(p.partition.Load()) % int(topic.NumPartitions())
 		}}
@@ -100,7 +100,8 @@ func (p *producer) close() error {
 }
 
 // send is "send PRODUCER MESSAGE...". A producer with batches=true sends the messages as one batch. The options are
-// partition, key, ordering-key, properties, event-time, delay, sequence (of the first message), size, null and txn.
+// partition, key, ordering-key, properties, event-time, delay, sequence (of the first message), size, null, txn
+// and local, which turns geo-replication off.
 func (s *session) send(call harness.Call) []string {
 	p := s.producers[call.Arg(0)]
 	if p == nil || !p.usable() {
@@ -120,7 +121,8 @@ func (s *session) send(call harness.Call) []string {
 				defer pending.Done()
 				answers[i] = label + " " + receipt(id, err)
 				if err == nil && id.EntryID() >= 0 && p.step.Option("persistent") != "false" {
-					records[i] = &sent{id: id, topic: p.step.Arg(1), payload: m.Payload, before: before, after: time.Now()}
+					records[i] = &sent{id: id, topic: unescaped(p.step.Arg(1)), payload: m.Payload,
+						before: before, after: time.Now()}
 				}
 			})
 		}
@@ -141,7 +143,8 @@ func (s *session) send(call harness.Call) []string {
 
 func message(call harness.Call, label string, i int) *pulsar.ProducerMessage {
 	m := &pulsar.ProducerMessage{Payload: payload(label, call.Int("size", 0)), Key: call.Option("key"),
-		OrderingKey: call.Option("ordering-key"), Properties: pairs(call.Option("properties"))}
+		OrderingKey: call.Option("ordering-key"), Properties: pairs(call.Option("properties")),
+		DisableReplication: call.Bool("local")}
 	m.DeliverAfter, _ = time.ParseDuration(call.Option("delay"))
 	if ms := call.Int("event-time", 0); ms != 0 {
 		m.EventTime = time.UnixMilli(int64(ms))

@@ -18,6 +18,7 @@ const conformance = "../../pulsar"
 
 // settings replace those of standalone.conf. They shorten waits and save memory. Acknowledged messages stay as long as
 // in Flotilla, since Pulsar would otherwise delete them at a moment that a scenario cannot know (default-retention).
+// A watcher's pattern may be as long as in Flotilla.
 const settings = `journalSyncData=false
 delayedDeliveryTickTimeMillis=50
 activeConsumerFailoverDelayTimeMillis=0
@@ -27,6 +28,7 @@ defaultNumberOfNamespaceBundles=1
 defaultRetentionTimeInMinutes=10080
 defaultRetentionSizeInMB=-1
 nettyMaxFrameSizeBytes=5253120
+subscriptionPatternMaxLength=512
 `
 
 func startPulsar(t *testing.T) *harness.Server {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net"
 	"net/http"
 	"regexp"
 	"slices"
@@ -33,6 +34,8 @@ type session struct {
 	sent      map[string]*sent
 
 	transactions map[string]pulsar.Transaction
+	sockets      map[string]*net.TCPConn
+	reading      sync.WaitGroup // of the sockets
 
 	mu sync.Mutex
 	// events has what each producer and consumer has observed since the previous step.
@@ -51,7 +54,7 @@ var actions = map[string]verb{
 	"ack": (*session).ack, "nack": (*session).nack, "later": (*session).later, "seek": (*session).seek,
 	"unsubscribe": (*session).unsubscribe, "close": (*session).close, "reopen": (*session).reopen,
 	"topic": (*session).topicCall, "namespace": (*session).namespaceCall, "cursor": (*session).moveCursor,
-	"begin": (*session).begin, "commit": (*session).end, "abort": (*session).end,
+	"begin": (*session).begin, "commit": (*session).end, "abort": (*session).end, "write": (*session).write,
 	"receive": func(*session, harness.Call) []string { return nil },
 }
 
@@ -65,7 +68,7 @@ var queries = map[string]verb{
 func open(ctx context.Context, server *harness.Server, namespace string) (harness.Session, error) {
 	s := &session{server: server, namespace: "public/" + namespace, clients: map[string]pulsar.Client{},
 		producers: map[string]*producer{}, consumers: map[string]*consumer{}, sent: map[string]*sent{},
-		events: map[string][]event{}, transactions: map[string]pulsar.Transaction{}}
+		events: map[string][]event{}, transactions: map[string]pulsar.Transaction{}, sockets: map[string]*net.TCPConn{}}
 	if r := s.request(ctx, 0, http.MethodPut, s.namespacePath(), ""); r.status != http.StatusNoContent {
 		return nil, fmt.Errorf("create a namespace: %d %s", r.status, r.body)
 	}
@@ -164,6 +167,10 @@ func (s *session) reopen(call harness.Call) []string {
 }
 
 func (s *session) Close() {
+	for _, socket := range s.sockets {
+		_ = socket.Close()
+	}
+	s.reading.Wait()
 	for _, client := range s.clients {
 		client.Close()
 	}
@@ -173,7 +180,7 @@ func (s *session) Close() {
 		var topics []string
 		_ = json.Unmarshal(s.request(ctx, 0, http.MethodGet, s.topicsPath()+suffix[0], "").body, &topics)
 		for _, topic := range topics {
-			s.request(ctx, 0, http.MethodDelete, s.topicsPath()+"/"+s.local(topic)+suffix[1]+"?force=true", "")
+			s.request(ctx, 0, http.MethodDelete, s.topicsPath()+"/"+escaped(s.local(topic))+suffix[1]+"?force=true", "")
 		}
 	}
 	s.request(ctx, 0, http.MethodDelete, s.namespacePath(), "")
@@ -199,7 +206,9 @@ func (s *session) client(call harness.Call) pulsar.Client {
 	return s.clients[key]
 }
 
-func (s *session) topic(local string) string { return "persistent://" + s.namespace + "/" + local }
+func (s *session) topic(local string) string {
+	return "persistent://" + s.namespace + "/" + unescaped(local)
+}
 
 // topicOf is topic for a step, which may have the option persistent=false.
 func (s *session) topicOf(step harness.Step, local string) string {
@@ -263,7 +272,7 @@ func pairs(text string) map[string]string {
 	m := map[string]string{}
 	for pair := range strings.SplitSeq(text, ",") {
 		key, value, _ := strings.Cut(pair, ":")
-		m[key] = value
+		m[unescaped(key)] = unescaped(value)
 	}
 	return m
 }
