@@ -71,7 +71,10 @@ func (s *Service) CheckSchema(
 	case "FORWARD", "FORWARD_TRANSITIVE", "FULL", frozen:
 		subject.Strategy = "BACKWARD"
 	}
-	return unregistered, subject.Check(ctx, schema)
+	if err := schema.checkBounds(); err != nil {
+		return false, err
+	}
+	return unregistered, subject.compare(ctx, schema) // Pulsar does not validate a consumer's schema
 }
 
 // adopt makes a consumer's schema the first version, unless the topic is already in use without a schema.

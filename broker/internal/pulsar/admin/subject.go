@@ -180,6 +180,11 @@ func (s *Subject) Check(ctx context.Context, schema *Schema) error {
 	if err != nil || strategies[s.Strategy] == schemas.None {
 		return err
 	}
+	return s.compare(ctx, schema)
+}
+
+// compare is Check without validation. It parses only the definitions that it has to compare.
+func (s *Subject) compare(ctx context.Context, schema *Schema) error {
 	direction, transitive := strings.CutSuffix(s.Strategy, "_TRANSITIVE")
 	versions, err := s.List(ctx, transitive)
 	if len(versions) > 0 && s.Strategy == frozen {

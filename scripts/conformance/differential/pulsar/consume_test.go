@@ -49,8 +49,9 @@ func (s *session) subscribe(call harness.Call) []string {
 }
 
 func (s *session) consumerOptions(call harness.Call) pulsar.ConsumerOptions {
-	o := pulsar.ConsumerOptions{Name: call.Arg(0), SubscriptionName: unescaped(call.Arg(2)), Schema: schemaOf(call.Step),
-		Type: subscriptionTypes[call.Option("type")], PriorityLevel: call.Int("priority", 0),
+	o := pulsar.ConsumerOptions{Name: call.Arg(0), SubscriptionName: unescaped(call.Arg(2)),
+		Schema: schemaOf(call.Step),
+		Type:   subscriptionTypes[call.Option("type")], PriorityLevel: call.Int("priority", 0),
 		ReceiverQueueSize: call.Int("queue", 0), ReadCompacted: call.Bool("compacted"),
 		EnableBatchIndexAcknowledgment: call.Bool("index-acks"), AckWithResponse: call.Bool("receipts"),
 		Properties: pairs(call.Option("properties")), SubscriptionProperties: pairs(call.Option("subscription-properties")),

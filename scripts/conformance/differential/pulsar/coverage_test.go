@@ -17,7 +17,8 @@ var (
 	receivingFeatures = []string{"consumer .*=exclusive", "consumer .*=shared", "consumer .*=failover",
 		"consumer .*type=key", "consumer .*ranges=", "consumer .*durable=false",
 		"consumer .*receipts=true", "consumer .*max-deliveries=", "consumer .*encrypted=true", "consumer .*schema=",
-		"consumer .*pattern=true", `consumer \S+ \S+t1\S*,`, "consumer .*persistent=false", "consumer .*replicated=true",
+		"consumer .*pattern=true", `consumer \S+ \S+t1\S*,`, "consumer .*persistent=false",
+		"consumer .*replicated=true",
 		"consumer .*subscription-properties=", `consumer \S+ \S+ \S*%`, "reader ", "write .* watch", "nack ", "seek ",
 		"ack .*cumulative=true", "cursor reset", "unsubscribe ", "namespace POST deduplication", "send .*txn="}
 	// limitedFeatures need not meet each of the others, because they are rare or a kept difference keeps them apart.

@@ -205,3 +205,11 @@
   real: It gets `ChecksumError`, and the producer stays open.
   flotilla: It gets `ChecksumError`, and the broker closes the producer as it does for a leader change.
   reason: The client may send the message again, and no later message may be stored before it.
+
+- id: reset-index-acks
+  page: pulsar.md
+  subject: Acknowledged batch indexes after a reset to an earlier time
+  real: They sometimes stay acknowledged.
+  flotilla: They are delivered again, like the other messages from that time on.
+  reason: A reset replaces the whole cursor.
+  untested: Pulsar's answer differs from run to run.

@@ -24,7 +24,8 @@ func (keys) PublicKey(name string, metadata map[string]string) (*crypto.Encrypti
 		return nil, err
 	}
 	der, err := x509.MarshalPKIXPublicKey(&pair.PublicKey)
-	return crypto.NewEncryptionKeyInfo(name, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}), metadata), err
+	block := &pem.Block{Type: "PUBLIC KEY", Bytes: der}
+	return crypto.NewEncryptionKeyInfo(name, pem.EncodeToMemory(block), metadata), err
 }
 
 func (keys) PrivateKey(name string, metadata map[string]string) (*crypto.EncryptionKeyInfo, error) {

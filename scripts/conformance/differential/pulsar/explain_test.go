@@ -3,6 +3,7 @@ package pulsar
 import (
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/flotilla-log/flotilla/scripts/conformance/differential/harness"
 )
@@ -29,5 +30,20 @@ func explain(d harness.Difference) string {
 	if d.Step().Bool("compacted") && slices.Equal(messages, d.Got) {
 		return "compacted-placeholders"
 	}
+	if repeatsIndexes(d) {
+		return "reset-index-acks"
+	}
 	return ""
+}
+
+// repeatsIndexes reports whether a reset differs only by acknowledged batch indexes that Flotilla delivers again.
+func repeatsIndexes(d harness.Difference) bool {
+	repeated := func(line string) bool {
+		words := strings.Fields(line) // the consumer, the message and its attributes
+		acks := func(s harness.Step) bool { return s.Verb == "ack" && slices.Contains(s.Args(), words[1]) }
+		return strings.Contains(line, " batch=") && !slices.Contains(d.Want, line) && slices.ContainsFunc(d.Steps, acks)
+	}
+	byIndex := slices.ContainsFunc(d.Steps, func(s harness.Step) bool { return s.Bool("index-acks") })
+	return byIndex && d.Step().Option("by") == "time" &&
+		slices.Equal(slices.DeleteFunc(slices.Clone(d.Got), repeated), d.Want)
 }

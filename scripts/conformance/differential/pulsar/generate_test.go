@@ -141,7 +141,8 @@ func (g *generator) openProducer() {
 	g.hasChunks = g.hasChunks || p.chunks
 	g.step("producer", p.label, g.topic, when(p.named, "name="+name), when(batches, "batches=true"),
 		when(p.chunks, "chunks=true"), when(exclusive, "mode=exclusive"), when(byHTTP, "lookup=http"),
-		g.sometimes(3, "compression="+g.pick("lz4", "zlib", "zstd", "snappy")), g.sometimes(5, "properties="+g.properties()),
+		g.sometimes(3, "compression="+g.pick("lz4", "zlib", "zstd", "snappy")),
+		g.sometimes(5, "properties="+g.properties()),
 		when(!g.oneIn(4), g.encryption), g.schema, g.domain, g.broker())
 }
 
@@ -162,7 +163,8 @@ func (g *generator) sendWith(p plannedProducer, option string) {
 	// Batches have no ordering key (batch-ordering-key), and chunks no chosen sequence ID (duplicate-chunks).
 	g.step("send", append(words, when(!p.named || g.oneIn(2), "key="+g.pick(g.keys...)),
 		when(!p.batches && g.oneIn(4), "ordering-key="+g.pick(g.keys...)),
-		g.sometimes(3, "properties="+g.properties()), g.sometimes(12, "null=true"), g.sometimes(8, "local=true"), option,
+		g.sometimes(3, "properties="+g.properties()), g.sometimes(12, "null=true"),
+		g.sometimes(8, "local=true"), option,
 		g.sometimes(5, "event-time=1234"), g.sometimes(8, "delay=1h"), when(p.chunks && g.oneIn(2), "size=2500"),
 		when(!p.chunks && g.oneIn(4), fmt.Sprint("sequence=", g.random.IntN(12))),
 		when(g.partitions > 1, fmt.Sprint("partition=", g.random.IntN(max(g.partitions, 1)))))...)
@@ -220,7 +222,8 @@ func (g *generator) openReader() {
 	}
 	c := plannedConsumer{label: g.label("r")}
 	g.consumers = append(g.consumers, c)
-	g.step("reader", c.label, g.topic, g.position(), g.sometimes(2, "inclusive=true"), g.encryption, g.schema, g.broker())
+	g.step("reader", c.label, g.topic, g.position(), g.sometimes(2, "inclusive=true"),
+		g.encryption, g.schema, g.broker())
 }
 
 // subscriber returns a consumer that is no reader.

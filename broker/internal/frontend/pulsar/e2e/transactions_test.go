@@ -260,7 +260,8 @@ func cumulativeAcks(c cluster) {
 	first, second := tc.begin(time.Minute), tc.begin(time.Minute)
 	equal(c, []wire.Code{k.ackIn(first, true, a), k.ackIn(first, true, a), k.ackIn(second, true, bc),
 		k.ackIn(second, false, a), tc.end(first, wire.Abort), k.ackIn(second, true, bc, 0b10), tc.end(second, wire.Commit)},
-		[]wire.Code{accepted, wire.TransactionConflict, wire.TransactionConflict, accepted, accepted, accepted, accepted})
+		[]wire.Code{accepted, wire.TransactionConflict, wire.TransactionConflict, accepted, accepted, accepted,
+			accepted})
 	equal(c, k.send(&wire.Redeliver{}).get("b", "c").AckSet, []int64{0b10})
 	equal(c, k.ackIn(tc.begin(time.Minute), true, a), wire.TransactionConflict)
 }
