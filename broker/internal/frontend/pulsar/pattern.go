@@ -44,7 +44,8 @@ func compilePattern(text string) (pattern, error) {
 	if size > patternSizeMax {
 		return pattern{}, refuse(wire.NotAllowed, "a watcher's pattern may have %d elements", patternSizeMax)
 	}
-	whole, err := regexp.Compile(text)
+	// The empty group rules out the one-pass form of an anchored pattern, which copies a class for each group around it.
+	whole, err := regexp.Compile("()" + text)
 	if err != nil {
 		return pattern{}, err
 	}

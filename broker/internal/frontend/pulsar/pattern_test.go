@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool/pooltest"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/admin"
 )
 
@@ -13,7 +14,7 @@ var orders = admin.Name{Tenant: "t", Namespace: "n", Local: "orders"}
 func TestPatterns(t *testing.T) {
 	for text, want := range map[string]bool{"persistent://t/n/ord.*": true, `\Qpersistent://t/n/orders\E`: true,
 		"t/n/(order|orders)": true, "t/n/o.*?": true, "t/n/order": false, "n/orders": false,
-		`t/n/\p{L}{1,2}d\p{L}+`: true} {
+		`t/n/\p{L}{1,2}d\p{L}+`: true, "^t/n/orders$": true, "x|(?i)T/N/.*": true} {
 		if p, err := compilePattern(text); err != nil || p.matches(orders) != want {
 			t.Errorf("%s: want %t, error %v", text, want, err)
 		}
@@ -23,6 +24,23 @@ func TestPatterns(t *testing.T) {
 			t.Errorf("%s was accepted", text)
 		}
 	}
+}
+
+func TestWorstAnchoredPattern(t *testing.T) {
+	text := "^" + strings.Repeat("(", 200) + `\pL` + strings.Repeat(")", 200) + "$"
+	pooltest.CheckCharge(t, func() (any, int64) {
+		var kept []pattern
+		var charged int64
+		for range 50 {
+			p, err := compilePattern(text)
+			if err != nil {
+				t.Fatal(err)
+			}
+			kept = append(kept, p)
+			charged += int64(watcherBytes + patternElementBytes*p.size)
+		}
+		return kept, charged
+	})
 }
 
 func TestHashIsThatOfTheJavaClient(t *testing.T) {
