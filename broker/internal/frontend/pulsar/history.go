@@ -46,6 +46,8 @@ type progress struct {
 	Name     string        `pb:"1!"`
 	Sequence int64         `pb:"2!"` // of the last complete message, or -1
 	Offset   record.Offset `pb:"3"`
+	// Absent is for how many rounds the producer has not been connected. A snapshot never has it.
+	Absent int32 `pb:"7"`
 	// These describe an incomplete chunked message. The time tells a resent one from a new one with its sequence ID.
 	Chunks        int32 `pb:"4"`
 	ChunkSequence int64 `pb:"5"`
@@ -92,7 +94,6 @@ type history struct {
 	following bool
 	saved     []byte
 	silence   silence
-	absent    map[string]int16 // for how many rounds each producer has not been connected
 }
 
 func loadHistory(leader pulsar.Leader, log api.Log, tp api.TopicPartition, id api.PartitionID) (*history, error) {
@@ -131,7 +132,10 @@ func (h *history) attach(ctx context.Context, s *listener, name string) (progres
 		}
 	}
 	h.needsReset.Store(true)
-	delete(h.absent, name)
+	if p, known := h.producers[name]; known {
+		p.Absent = 0
+		h.producers[name] = p
+	}
 	if h.users++; !h.following {
 		h.following = true
 		s.Go(func() {
@@ -249,6 +253,7 @@ func (h *history) save(ctx context.Context) error {
 	s, size := snapshot{Epoch: h.epoch.Load(), Next: h.next, Partition: h.writtenAs}, 0
 	for _, p := range slices.SortedFunc(maps.Values(h.producers), newestFirst) {
 		if size += len(p.Name) + progressBytes; size <= historyBytes {
+			p.Absent = 0
 			s.Producers = append(s.Producers, p)
 		} else {
 			delete(h.producers, p.Name)

@@ -7,7 +7,7 @@ import (
 
 // absentRounds is how many rounds a history remembers a producer that is not connected. Pulsar's default is 6 hours, so
 // a daily job may use the same name and the same sequence IDs in each run.
-const absentRounds = int16(6 * time.Hour / expiryInterval)
+const absentRounds = int32(6 * time.Hour / expiryInterval)
 
 // connected returns the names of the topic's producers.
 func (t *topic) connected() map[string]bool {
@@ -30,16 +30,15 @@ func (h *history) forgetAbsent(ctx context.Context, connected map[string]bool) {
 			return
 		}
 	}
-	absent := map[string]int16{}
-	for name := range h.producers {
-		switch rounds := h.absent[name]; {
-		case connected[name]:
-		case rounds < absentRounds:
-			absent[name] = rounds + 1
-		default:
+	for name, p := range h.producers {
+		p.Absent++
+		if connected[name] {
+			p.Absent = 0
+		}
+		h.producers[name] = p
+		if p.Absent > absentRounds {
 			delete(h.producers, name)
 			h.silence.unsaved = true
 		}
 	}
-	h.absent = absent
 }

@@ -16,7 +16,7 @@ func TestAbsentProducersAreForgotten(t *testing.T) {
 	if err := h.save(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	pass := func(rounds int16, want ...string) {
+	pass := func(rounds int32, want ...string) {
 		t.Helper()
 		for range rounds {
 			h.forgetAbsent(t.Context(), map[string]bool{"idle": true})
@@ -32,5 +32,8 @@ func TestAbsentProducersAreForgotten(t *testing.T) {
 	}
 	h.detach()
 	pass(1, "idle", "returned")
+	if saved := s.load(t).of("returned"); saved != (progress{Name: "returned", Sequence: 7}) {
+		t.Errorf("the snapshot has %+v", saved)
+	}
 	pass(absentRounds, "idle")
 }
