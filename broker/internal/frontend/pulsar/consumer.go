@@ -71,6 +71,9 @@ func (c *conn) subscribe(f *frame, r *wire.Subscribe) error {
 		k.ready.Store(true)
 		c.send(&wire.Success{RequestID: r.RequestID})
 		c.spawn(k.run)
+		if k.target.Deduplicate && orTrue(r.Durable) {
+			c.spawn(func() { c.server.followHistory(k.ctx, k.target) })
+		}
 		return nil, nil
 	})
 }

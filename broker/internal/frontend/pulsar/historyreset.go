@@ -3,6 +3,8 @@ package pulsar
 import (
 	"context"
 
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/admin"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
@@ -20,6 +22,20 @@ func (s *listener) followPolicies() {
 		}
 		s.mu.Unlock()
 		_ = await(s.Stopping, changed)
+	}
+}
+
+// followHistory loads the history of a partition that may have only consumers, so that its sequence IDs can expire or
+// be reset before a producer returns. After a failure, the next client of the partition loads it.
+func (s *listener) followHistory(ctx context.Context, at target) {
+	found := at.broker.Metadata([]string{at.Topic.Topic}).Topics
+	if len(found) != 1 {
+		return
+	}
+	name, _ := s.host.TopicName(found[0].ID) // with its tenant's prefix
+	leader, err := pulsar.Lead(ctx, s.host.Unchecked, api.TopicPartition{Topic: name, Partition: at.Partition})
+	if err == nil {
+		_, _ = s.topicOf(leader, at)
 	}
 }
 

@@ -188,7 +188,8 @@ func (p *producer) serve(reply *wire.ProducerSuccess) error {
 		}
 	}
 	defer w.stopDeduplicating()
-	if err := w.setDeduplication(p.target.Deduplicate); err != nil {
+	// The policy may have changed while the producer waited for exclusive access.
+	if err := w.setDeduplication(p.target.DeduplicatesNow(&w.policy)); err != nil {
 		return err
 	}
 	if w.deduplicates {
@@ -196,6 +197,9 @@ func (p *producer) serve(reply *wire.ProducerSuccess) error {
 	}
 	p.locked(func() { p.open = true })
 	reply.Ready, reply.TopicEpoch = true, p.topicEpoch
+	if epoch := h.epoch.Load(); p.mode == wire.Shared && epoch >= 0 {
+		reply.TopicEpoch = &epoch
+	}
 	p.conn.send(reply)
 	return w.run()
 }
