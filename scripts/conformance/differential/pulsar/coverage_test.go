@@ -23,7 +23,9 @@ var (
 		"ack .*cumulative=true", "cursor reset", "unsubscribe ", "namespace POST deduplication", "send .*txn="}
 	// limitedFeatures need not meet each of the others, because they are rare or a kept difference keeps them apart.
 	limitedFeatures = []string{"ack .*txn=", "abort ", "consumer .*compacted=true", "peek ", "stats ", "admits ",
-		"later ", "producer .*mode=wait", "consumer .*any-order=true", "consumer .*index-acks=true"}
+		"later ", "producer .*mode=wait", "consumer .*any-order=true", "consumer .*index-acks=true",
+		"write .*mode=fence", "write .*epoch=", "namespace POST messageTTL", "topic POST .*messageTTL",
+		"topic POST .*producer_exception", "namespace POST .*producer_request_hold"}
 )
 
 func TestSeedsCombineTheFeatures(t *testing.T) {

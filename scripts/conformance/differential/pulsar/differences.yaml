@@ -78,7 +78,7 @@
   flotilla: The request creates it, so an explicit creation afterwards gets status 409. Create the topic first.
   reason: >-
     A leader is elected only after the creation, so a lookup before it can only guess the
-    broker, and the first producer would often get `ServiceNotReady`.
+    broker, and the first producer would often get `ServiceNotReady`, which the Go client does not retry.
   clients: applications/creation-after-asking-for-partitions
 
 - id: frozen-consumers
@@ -213,3 +213,25 @@
   flotilla: They are delivered again, like the other messages from that time on.
   reason: A reset replaces the whole cursor.
   untested: Pulsar's answer differs from run to run.
+
+- id: fenced-notice
+  page: pulsar.md
+  subject: A connected producer when another one takes the topic with `ExclusiveWithFencing`
+  real: It is removed without a notice.
+  flotilla: The broker closes it at once, as it does for a leader change.
+  reason: Its client reconnects and is refused without having to send a message first.
+
+- id: reset-past-latest
+  page: pulsar-admin.md
+  subject: Resetting a subscription to the latest message ID with `excluded`
+  real: The messages of the backlog are delivered again.
+  flotilla: The backlog is empty, as it is without `excluded`.
+  reason: No stored message follows the latest one.
+
+- id: expiry-gaps
+  page: pulsar-admin.md
+  subject: A TTL on a backlog with individual acknowledgements or transaction markers
+  real: A check can leave some expired messages.
+  flotilla: One check acknowledges all expired messages.
+  reason: Each message that has exceeded the TTL may be removed.
+  untested: What Pulsar has left depends on the time of its periodic check.

@@ -74,6 +74,15 @@ func command(kind int, fields ...any) []byte {
 	return sized(encode(outer...))
 }
 
+// claim returns a request for the producer 1 with an access mode. A negative epoch is left out.
+func claim(topic, name, mode string, epoch int) []byte {
+	fields := []any{topic, 1, 1, name, 9: slices.Index([]string{"shared", "exclusive", "wait", "fence"}, mode)}
+	if epoch >= 0 {
+		fields = append(fields, epoch)
+	}
+	return sized(command(commandProducer, fields...))
+}
+
 // frames returns the frames that the verb "write" can send. The producer, the consumer and the watcher have the ID 1.
 func frames(namespace, topic, pattern string) map[string][]byte {
 	content := append(sized(encode("raw", 0, 1)), "m1"...)

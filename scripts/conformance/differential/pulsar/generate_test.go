@@ -27,6 +27,8 @@ func generate(random *rand.Rand) harness.Scenario {
 		return g.topicsScenario(length * 2 / 3)
 	case g.oneIn(8):
 		return g.nonPersistentScenario(length / 2)
+	case g.oneIn(10):
+		return g.fencingScenario(length)
 	}
 	return g.messageScenario(length)
 }
@@ -51,7 +53,12 @@ func (g *generator) messageScenario(length int) harness.Scenario {
 	for len(g.steps) < length {
 		harness.Pick(g.random, moves...)()
 	}
-	if g.oneIn(2) && !g.hasChunks && g.encryption == "" { // opaque-compaction
+	switch {
+	case g.oneIn(6) && !g.transactions: // expiry-gaps
+		g.expire()
+	case g.oneIn(5):
+		g.exceedQuota()
+	case g.oneIn(2) && !g.hasChunks && g.encryption == "": // opaque-compaction
 		g.compact()
 	}
 	return harness.Scenario{Steps: g.steps}
@@ -313,7 +320,9 @@ func (g *generator) moveCursor() {
 	case g.partitions > 0 || g.oneIn(3): // reset-partitioned
 		g.step("cursor", "reset", g.topic, subscription, g.position(), "by=time", g.broker())
 	default:
-		g.step("cursor", "reset", g.topic, subscription, g.position(), g.sometimes(3, "excluded=true"), g.broker())
+		to := g.position()
+		excluded := g.oneIn(3) && to != "latest" // reset-past-latest
+		g.step("cursor", "reset", g.topic, subscription, to, when(excluded, "excluded=true"), g.broker())
 	}
 }
 

@@ -14,7 +14,8 @@ import (
 
 // write is "write SOCKET FRAME", for what the Go client cannot show: topic watchers, and the end of a connection. The
 // first use of a socket connects it, with the option topic to that topic's broker. The frame "end" closes the sending
-// side, and "watch" has the option pattern. Responses and the server's close are events.
+// side, "watch" has the option pattern, and "claim" has mode and epoch. Responses and the server's close are events.
+// A socket that connects with notices=false does not report that the server has closed its producer.
 func (s *session) write(call harness.Call) []string {
 	label := call.Arg(0)
 	if s.sockets[label] == nil {
@@ -23,13 +24,14 @@ func (s *session) write(call harness.Call) []string {
 			return []string{outcome(err)}
 		}
 		s.sockets[label] = conn.(*net.TCPConn)
-		s.reading.Go(func() { s.readFrames(label, conn) })
+		s.reading.Go(func() { s.readFrames(label, conn, call.Option("notices") != "false") })
 	}
 	// The reader reports a closed connection.
 	if call.Arg(1) == "end" {
 		_ = s.sockets[label].CloseWrite()
 	} else {
 		all := frames(s.namespace, s.topic(call.Option("topic")), s.topic(call.Option("pattern")))
+		all["claim"] = claim(s.topic(call.Option("topic")), label, call.Option("mode"), call.Int("epoch", -1))
 		_, _ = s.sockets[label].Write(all[call.Arg(1)])
 	}
 	return nil
@@ -48,10 +50,9 @@ func (s *session) brokerOf(call harness.Call) string {
 }
 
 var responses = map[int]string{commandConnected: "connected", commandReceipt: "receipt", commandSuccess: "success",
-	commandCloseProducer: "close-producer", commandCloseConsumer: "close-consumer", commandPong: "pong",
-	commandProducerReady: "producer-ready"}
+	commandCloseProducer: "close-producer", commandCloseConsumer: "close-consumer", commandPong: "pong"}
 
-func (s *session) readFrames(label string, conn net.Conn) {
+func (s *session) readFrames(label string, conn net.Conn, notices bool) {
 	defer s.note(label, event{text: "closed by the server"})
 	for {
 		var size struct{ Frame, Command uint32 }
@@ -65,7 +66,7 @@ func (s *session) readFrames(label string, conn net.Conn) {
 		outer, bodies := decode(frame[:size.Command])
 		if kind := outer[1]; kind == commandPing {
 			_, _ = conn.Write(sized(command(commandPong)))
-		} else {
+		} else if notices || kind != commandCloseProducer {
 			s.noteResponse(label, kind, strings.Join(bodies[kind], ""))
 		}
 	}
@@ -85,6 +86,14 @@ func (s *session) noteResponse(label string, kind int, body string) {
 		s.note(label, event{text: fmt.Sprint("error ", numbers[2])})
 	case commandSendError:
 		s.note(label, event{text: fmt.Sprint("send-error ", numbers[3])})
+	case commandProducerReady:
+		text := "producer-ready"
+		if ready, set := numbers[6]; set && ready == 0 {
+			text = "producer-queued"
+		} else if epoch, set := numbers[5]; set {
+			text += fmt.Sprint(" epoch=", epoch)
+		}
+		s.note(label, event{text: text})
 	case commandWatching:
 		s.note(label, event{text: "watching"})
 		topics("found", texts[3])
