@@ -35,7 +35,7 @@ var Kind = catalog.Register(catalog.Kind[Account]{Name: "amqp.user", Scope: cata
 
 // Account is a stored format. Its virtual hosts are those of the user's tenant, and are named without a prefix.
 type Account struct {
-	// Tags are in the order in which they were given. Those that are no Tag have no effect.
+	// Tags are in the order in which they were given. Those that are no Tag have no effect, except "impersonator".
 	Tags []string `json:"tags,omitempty"`
 	// Permissions are sorted by virtual host, and Topics by virtual host and exchange.
 	Permissions []Permission      `json:"permissions,omitempty"`
