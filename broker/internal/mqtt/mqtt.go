@@ -57,6 +57,10 @@ var ErrQueueRefused = errors.New("a queue that is bound to amq.topic refused the
 // ErrNotOwner refuses a connection whose client ID is in use.
 var ErrNotOwner = api.Errorf(api.CodeClusterNotAuthorized, "the client ID belongs to a session of another user")
 
+// ErrMirrored refuses a connection whose session is in use in another cluster.
+var ErrMirrored = api.Errorf(api.CodeCoordinatorNotAvailable,
+	"the session follows a mirror: connect to the mirror's source, or promote the mirror")
+
 // Property is a user property.
 type Property struct{ Name, Value string }
 
@@ -174,6 +178,8 @@ type Disconnect struct {
 type Session interface {
 	// Present reports whether an earlier session was resumed.
 	Present() bool
+	// Admitted reports whether the ACLs still allow the client some topic. Callbacks may call it.
+	Admitted() bool
 	// MaxMessage returns the size of the largest message that one of the tenant's topics accepts.
 	MaxMessage() int
 	// Counters returns the counters of the tenant, to which the caller adds the connection's traffic.

@@ -95,6 +95,10 @@ func FromRecord(r *record.Record, topic string) *Message {
 			m.addUserProperty(strings.Clone(name), string(h.Value))
 		}
 	}
+	if m.UTF8 {
+		_, published := r.Header(headerOrigin) // as in Mosquitto, a publisher's own indicator is not checked
+		m.UTF8 = published || utf8.Valid(m.Payload)
+	}
 	if omitted := len(m.Properties) - userPropertiesMax; omitted > 0 && (!native || len(m.Properties) > propertiesMax) {
 		m.Properties = m.Properties[:userPropertiesMax]
 		m.addUserProperty(properties.OmittedHeader, strconv.Itoa(omitted))
@@ -199,7 +203,7 @@ func (m *Message) setField(key string, b []byte) {
 	case headerRetain:
 		m.Retain = value == "1"
 	case headerUTF8:
-		m.UTF8 = value == "1" && utf8.Valid(m.Payload)
+		m.UTF8 = value == "1"
 	case headerExpiry:
 		seconds, err := strconv.ParseUint(value, 10, 32)
 		m.Expires, m.Expiry = err == nil, uint32(seconds)

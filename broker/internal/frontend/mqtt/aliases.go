@@ -2,7 +2,8 @@ package mqtt
 
 import "github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 
-// A connection has up to aliasMax topic aliases in each direction, whose names have up to aliasBytesMax in all.
+// A connection has up to aliasMax topic aliases, whose names have up to aliasBytesMax in all. As in Mosquitto,
+// deliveries have none.
 const (
 	aliasMax      = 64
 	aliasBytesMax = 64 << 10
@@ -33,32 +34,4 @@ func (a *incomingAliases) resolve(p *packet.Packet) error {
 		a.names[alias] = p.Topic
 	}
 	return nil
-}
-
-// outgoingAliases go to the first topics that a connection receives.
-type outgoingAliases struct {
-	numbers map[string]uint32
-	limit   int
-}
-
-// aliasOverhead is the most that an alias adds to a packet: the property, and a byte for each of two lengths.
-const aliasOverhead = 5
-
-// apply gives an alias to a PUBLISH that is certain to be sent, and reports whether it did.
-func (a *outgoingAliases) apply(p *packet.Packet) bool {
-	alias := a.numbers[p.Topic]
-	switch {
-	case alias > 0:
-		p.Topic = ""
-	case len(a.numbers) == a.limit || len(p.Topic) > aliasBytesMax/aliasMax:
-		return false
-	default:
-		if a.numbers == nil {
-			a.numbers = map[string]uint32{}
-		}
-		alias = uint32(len(a.numbers) + 1)
-		a.numbers[p.Topic] = alias
-	}
-	p.Properties = append(p.Properties, packet.Property{ID: packet.TopicAlias, Number: alias})
-	return true
 }

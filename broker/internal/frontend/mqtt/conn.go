@@ -35,8 +35,7 @@ type conn struct {
 	topics incomingAliases
 	ending mqtt.Disconnect
 
-	// These belong to the task delivering.
-	aliases      outgoingAliases
+	// This belongs to the task delivering.
 	smallBatches bool // the last batch was small
 
 	subscribing sync.Mutex // keeps a subscription's messages behind its SUBACK
@@ -103,7 +102,7 @@ func (c *conn) disconnect(p *packet.Packet) error {
 		}
 		c.ending.Expiry = &expiry.Number
 	}
-	c.ending.DiscardWill = p.Reason == packet.Success
+	c.ending.DiscardWill = p.Reason != packet.DisconnectWithWill // as in Mosquitto, also after an error
 	return errDisconnected
 }
 

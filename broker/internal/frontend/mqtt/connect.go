@@ -1,7 +1,6 @@
 package mqtt
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"time"
@@ -42,7 +41,6 @@ func (c *conn) connect() error {
 	c.SetSilence(time.Duration(p.Login.KeepAlive) * time.Second * 3 / 2)
 	c.wantsProblems = p.Properties.Number(packet.RequestProblemInformation, 1) == 1
 	c.maxPacket = p.Properties.Number(packet.MaximumPacketSize, 0)
-	c.aliases.limit = int(min(p.Properties.Number(packet.TopicAliasMaximum, 0), aliasMax))
 	req, err := connectRequest(p)
 	if err != nil {
 		return err
@@ -95,7 +93,7 @@ func connectRequest(p *packet.Packet) (req mqtt.ConnectRequest, err error) {
 	}
 	if l.Will != nil {
 		req.Will, req.WillDelay = toMessage(l.Will), l.Will.Properties.Number(packet.WillDelay, 0)
-		err = cmp.Or(checkText(l.Will), checkPayload(req.Will))
+		err = checkText(l.Will)
 	}
 	return req, err
 }

@@ -76,9 +76,6 @@ func (c *conn) sendBatch(batch []mqtt.Delivery) bool {
 			continue
 		}
 		countPacket(&c.counters.Sent, &p)
-		if p.Type == packet.Publish && c.fits(size+aliasOverhead) && c.aliases.apply(&p) {
-			head = p.AppendHead(out, c.version)
-		}
 		var large []byte
 		if len(head)+len(p.Payload) <= bufferSize {
 			out = append(head, p.Payload...)
@@ -101,7 +98,7 @@ func (c *conn) settle(p *packet.Packet) error {
 	if p.Type != packet.PubRec || p.Reason.Failed() {
 		c.session.Acknowledge(p.ID)
 	} else if !c.session.Received(p.ID) {
-		return c.send(&packet.Packet{Type: packet.PubRel, ID: p.ID, Reason: packet.PacketIDNotFound})
+		return c.send(&packet.Packet{Type: packet.PubRel, ID: p.ID})
 	}
 	return nil
 }

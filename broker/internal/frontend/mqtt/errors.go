@@ -65,6 +65,13 @@ func (c *conn) explain(p *packet.Packet, err error) {
 	}
 }
 
+// isOutage reports whether a refused client should simply connect again. Version 5 then gets no CONNACK, as from a
+// server that is down: libmosquitto takes each refusal in that version for a protocol error, and stops reconnecting.
+func isOutage(err error) bool {
+	reason := reasonOf(err)
+	return reason == packet.ServerShuttingDown || reason == packet.ServerBusy && err != mqtt.ErrMirrored
+}
+
 // sendRefusal tells the client why its connection ends, as far as its version can.
 func (c *conn) sendRefusal(err error) {
 	p := &packet.Packet{Type: packet.Disconnect, Reason: reasonOf(err)}
@@ -72,6 +79,8 @@ func (c *conn) sendRefusal(err error) {
 		p.Type = packet.ConnAck
 	}
 	switch {
+	case c.version == packet.V5 && c.session == nil && isOutage(err):
+		return
 	case c.version == packet.V5, p.Reason == packet.UnsupportedProtocolVersion && c.session == nil:
 	case c.session != nil || !c.introduced:
 		return

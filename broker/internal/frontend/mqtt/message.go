@@ -2,7 +2,6 @@ package mqtt
 
 import (
 	"bytes"
-	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
@@ -28,13 +27,6 @@ func toMessage(p *packet.Packet) *mqtt.Message {
 		}
 	}
 	return m
-}
-
-func checkPayload(m *mqtt.Message) error {
-	if m.UTF8 && !utf8.Valid(m.Payload) {
-		return packet.PayloadFormatInvalid.Errorf("the payload is marked as UTF-8, and is not")
-	}
-	return nil
 }
 
 // toPacket sets p to a delivery. It reuses the memory of p's properties.

@@ -2,6 +2,7 @@ package mqtt
 
 import (
 	"testing"
+	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
@@ -19,8 +20,8 @@ func TestAnyRecordCanBePublishedAgain(t *testing.T) {
 		if err := checkText(&got); err != nil {
 			t.Error(err)
 		}
-		if err := checkPayload(toMessage(&got)); err != nil {
-			t.Error(err)
+		if toMessage(&got).UTF8 && !utf8.Valid(got.Payload) {
+			t.Error("the payload is marked as UTF-8, and is not")
 		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
@@ -18,9 +19,6 @@ const (
 var ackTypes = [...]packet.Type{1: packet.PubAck, 2: packet.PubRec}
 
 func (c *conn) publish(p *packet.Packet) error {
-	if _, ok := p.Properties.Find(packet.SubscriptionID); ok {
-		return packet.ProtocolError.Errorf("a client must not publish with a subscription identifier")
-	}
 	if err := checkText(p); err != nil {
 		return err
 	}
@@ -39,11 +37,7 @@ func (c *conn) publish(p *packet.Packet) error {
 		}
 	}
 	a := c.expect(ackTypes[p.QoS], p.ID)
-	if err := checkPayload(m); err != nil {
-		a.done(err)
-	} else {
-		panics.Cleanup(func() { c.session.Publish(m, p.ID, a.published) }, func() { a.done(mqtt.ErrUnavailable) })
-	}
+	panics.Cleanup(func() { c.session.Publish(m, p.ID, a.published) }, func() { a.done(mqtt.ErrUnavailable) })
 	// The reader waits after a message, because it would hold request memory if it waited before one.
 	if err := c.await(c.ctx, c.acks.haveRoom); err != nil {
 		return err
@@ -53,18 +47,26 @@ func (c *conn) publish(p *packet.Packet) error {
 
 // published is done for the outcome of a PUBLISH. A queue's refusal must not close the connection, because the client
 // would then repeat a message that MQTT's subscribers have, for as long as the queue refuses it. The same holds for a
-// reserved topic, which no repetition can reach.
+// reserved topic, which no repetition can reach, and for one that an ACL denies.
 func (p *pending) published(err error) {
 	switch c := p.conn; {
-	case !errors.Is(err, mqtt.ErrQueueRefused) && !errors.Is(err, mqtt.ErrReserved):
+	case err == nil, !c.survives(err):
 		p.done(err)
-	case c.version < packet.V5 || p.id == 0:
+	case c.version < packet.V5, p.id == 0, errors.Is(err, mqtt.ErrNoPlugin):
 		p.done(nil)
 	case p.answer == packet.PubRec: // the client will send no PUBREL, and may use the packet ID again
 		c.session.Release(p.id, func(_ bool, failure error) { p.done(cmp.Or(failure, err)) })
 	default:
 		p.done(err)
 	}
+}
+
+// survives reports whether the connection goes on after a refusal that its client cannot be told.
+func (c *conn) survives(err error) bool {
+	if api.CodeOf(err) == api.CodeTopicNotAuthorized {
+		return !c.SessionOver() && c.session.Admitted() // a client that could not connect now is disconnected
+	}
+	return errors.Is(err, mqtt.ErrQueueRefused) || errors.Is(err, mqtt.ErrReserved)
 }
 
 // holdID counts a message with QoS 2 against the Receive Maximum. Other messages only meet backpressure, and so do
@@ -85,11 +87,7 @@ func (c *conn) holdID(id uint16) bool {
 func (c *conn) release(id uint16) error {
 	c.locked(func() { delete(c.acks.unreleased, id) })
 	a := c.expect(packet.PubComp, id)
-	c.session.Release(id, func(found bool, err error) {
-		if err == nil && !found && c.version == packet.V5 {
-			err = packet.PacketIDNotFound.Errorf("no message has packet identifier %d", id)
-		}
-		a.done(err)
-	})
+	// An unknown packet ID is no error: a client repeats its PUBREL if a reconnect has lost the PUBCOMP.
+	c.session.Release(id, func(_ bool, err error) { a.done(err) })
 	return c.await(c.ctx, c.acks.haveRoom)
 }

@@ -11,8 +11,9 @@ import (
 
 // request changes subscriptions, after the connection's earlier messages have been stored.
 func (c *conn) request(name string, p *packet.Packet, change func(context.Context, *packet.Packet) error) error {
-	for _, f := range p.Filters {
-		if err := checkFilter(f); err != nil {
+	for i := range p.Filters {
+		p.Filters[i].Text = withShareName(p.Filters[i].Text)
+		if err := checkFilter(p.Filters[i]); err != nil {
 			return err
 		}
 	}
@@ -22,6 +23,17 @@ func (c *conn) request(name string, p *packet.Packet, change func(context.Contex
 		}
 		return change(ctx, p)
 	})
+}
+
+// withShareName replaces the two share names that Mosquitto accepts although the standard does not.
+func withShareName(text string) string {
+	if rest, ok := strings.CutPrefix(text, "$share//"); ok {
+		return "$share/$empty/" + rest
+	}
+	if rest, ok := strings.CutPrefix(text, "$share/+/"); ok {
+		return "$share/$plus/" + rest
+	}
+	return text
 }
 
 func checkFilter(f packet.Filter) error {

@@ -3,6 +3,7 @@ package fanout
 import (
 	"cmp"
 	"context"
+	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
@@ -37,6 +38,7 @@ func decode(source *rules.Source, r *record.Record, name string) *mqtt.Message {
 	m := mqtt.FromRecord(r, name)
 	if mqtt.Copied(r, tenancy.Local(source.Topic)) { // these fields describe the publication of the original
 		m.ClientID, m.QoS, m.Retain = "", 1, false
+		m.UTF8 = m.UTF8 && utf8.Valid(m.Payload)
 	}
 	if source.Named != "" {
 		m.Retain = false

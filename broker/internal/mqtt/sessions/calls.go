@@ -123,8 +123,8 @@ func (s *Service) attempt(
 	return s.Route.Attempt(ctx, tp, leader, limit)
 }
 
-// ask calls the coordinator until it answers, for up to requestTimeout. A batch of commands has a sequence number,
-// which makes it idempotent.
+// ask calls the coordinator until it answers, for up to requestTimeout, or fullDiskWait if its disk is full. A batch of
+// commands has a sequence number, which makes it idempotent.
 func ask[Req, Resp any](ctx context.Context, s *Service, m calls.Method[Req, Resp], req Req) (Resp, error) {
 	return askAnew(ctx, s, m, func() Req { return req })
 }
@@ -133,11 +133,21 @@ func ask[Req, Resp any](ctx context.Context, s *Service, m calls.Method[Req, Res
 func askAnew[Req, Resp any](ctx context.Context, s *Service, m calls.Method[Req, Resp], next func() Req) (Resp, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+	began := time.Now()
+	retry := func(err error) bool {
+		if isDiskFull(err) {
+			return time.Since(began) < fullDiskWait
+		}
+		return unanswered(err)
+	}
 	c := route.LeaderCall{Partition: statePartition, Idempotent: true, AttemptTimeout: attemptTimeout,
-		AlsoRetry: unanswered, Lifetime: s.ctx}
+		AlsoRetry: retry, Lifetime: s.ctx}
 	resp, err := route.CallLeader(ctx, s.Route, c, func(ctx context.Context, to raft.ServerAddress) (Resp, error) {
 		return m.Call(ctx, s.Route.Peers, to, next())
 	})
+	if isDiskFull(err) {
+		return resp, errNoSpace
+	}
 	if err != nil && unanswered(err) {
 		s.Route.Logger.Debug("the MQTT coordinator does not answer", "error", err)
 		return resp, mqtt.ErrUnavailable
@@ -147,7 +157,8 @@ func askAnew[Req, Resp any](ctx context.Context, s *Service, m calls.Method[Req,
 
 // askForLink is ask for the calls whose failure ends a link with all its sessions. It gives up after requestTimeout
 // only if this broker is cut off from the coordinator or its quorum. Otherwise the cluster is slow, and sessions wait.
-func askForLink[Req, Resp any](l *link, m calls.Method[Req, Resp], req Req) (Resp, error) {
+// It calls onFull after each fullDiskWait for which the coordinator has no space.
+func askForLink[Req, Resp any](l *link, m calls.Method[Req, Resp], req Req, onFull func()) (Resp, error) {
 	s := l.service
 	var silence presence.Silence
 	for {
@@ -158,7 +169,12 @@ func askForLink[Req, Resp any](l *link, m calls.Method[Req, Resp], req Req) (Res
 		if err == nil {
 			l.noteAnswer()
 		}
-		if !errors.Is(err, mqtt.ErrUnavailable) || !wake.Pause(l.ctx, retryPause) {
+		if isDiskFull(err) {
+			onFull()
+		} else if !errors.Is(err, mqtt.ErrUnavailable) {
+			return resp, err
+		}
+		if !wake.Pause(l.ctx, retryPause) {
 			return resp, err
 		}
 		evidence := s.Reach.OfPartition(s.Route.Metadata.Latest().Find(statePartition))

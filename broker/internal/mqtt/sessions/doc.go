@@ -35,7 +35,7 @@
 //  2. A link has one batch in flight, and numbers its batches. So its commands apply in the order of their submission,
 //     and a retry applies once. If a batch fails for good, the link ends with all its sessions, and no command follows
 //     the gap. A lease never reopens, because its first batch is sent only once. Events stay in the state until a batch
-//     acknowledges them, so a new coordinator loses none.
+//     acknowledges them, so a new coordinator loses none. A batch that meets a full disk waits (link_fulldisk.go).
 //  3. A persistent session replicates a packet ID before it sends the PUBLISH, and the release before the PUBREL. The
 //     same command moves its position past the message. Nobody waits for the write of an acknowledgement, so a crash
 //     may repeat a packet, but under its old ID. A new connection skips the messages with QoS 0 that the log has.

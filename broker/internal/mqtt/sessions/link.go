@@ -38,6 +38,7 @@ type link struct {
 
 	began    time.Time
 	answered atomic.Int64 // the time from began to the coordinator's last answer
+	diskFull atomic.Bool  // the batch in flight waits for disk space
 
 	mu       sync.Mutex
 	queue    []request
@@ -61,7 +62,7 @@ var outcomeErrors = map[state.Outcome]error{
 	state.NotOwner:  mqtt.ErrNotOwner,
 	state.NoSpace:   api.Errorf(state.DiskFull.Code, "%s", state.DiskFull.Text),
 	state.Full:      fmt.Errorf("%w: the store of sessions or retained messages is full", mqtt.ErrLimit),
-	state.Mirrored:  errMirrored,
+	state.Mirrored:  mqtt.ErrMirrored,
 	state.Crowded:   api.Errorf(api.CodeCoordinatorNotAvailable, "too many connections wait to take over a session"),
 	state.Congested: api.Errorf(api.CodeCoordinatorNotAvailable, "too many messages wait for their partitions"),
 }
@@ -140,6 +141,8 @@ func (l *link) open() error {
 	if err == nil {
 		l.noteAnswer()
 		l.opened.Store(l.id)
+	} else if isDiskFull(err) {
+		l.failWaiting(nil)
 	}
 	return err
 }
@@ -207,7 +210,8 @@ func (l *link) send(sequence uint64, requests []request) error {
 			b.Commands = append(b.Commands, r.Command)
 		}
 	}
-	reply, err := askForLink(l, methodBatch, state.Encode(&b))
+	reply, err := askForLink(l, methodBatch, state.Encode(&b), func() { l.failWaiting(requests) })
+	l.diskFull.Store(false)
 	if err != nil || len(reply.outcomes) != len(b.Commands) {
 		l.cancel()
 		abandon(requests)
@@ -271,9 +275,12 @@ func (l *link) poll() {
 	defer l.cancel()
 	for l.ctx.Err() == nil {
 		var events state.Events
-		reply, err := askForLink(l, methodPoll, pollRequest{l.id, l.seen.Load()})
+		reply, err := askForLink(l, methodPoll, pollRequest{l.id, l.seen.Load()}, l.checkSpace)
 		if err != nil || state.Decode(reply, &events) != nil {
 			return
+		}
+		if len(events) == 0 {
+			l.checkSpace()
 		}
 		for _, e := range events {
 			l.handle(e)
@@ -294,7 +301,7 @@ func (l *link) handle(e state.Event) {
 	case e.Kind == state.TakenOver:
 		x.takenOver()
 	case e.Kind == state.Moved:
-		x.stop(errMirrored)
+		x.stop(mqtt.ErrMirrored)
 	case e.Kind == state.Assigned:
 		x.assign(e)
 	default:

@@ -13,9 +13,6 @@ import (
 	"github.com/flotilla-log/flotilla/partition"
 )
 
-var errMirrored = api.Errorf(api.CodeCoordinatorNotAvailable,
-	"the session follows a mirror: connect to the mirror's source, or promote the mirror")
-
 // errSwitchedOver ends a connection, so that the client repeats its request at the other cluster.
 var errSwitchedOver = api.Errorf(api.CodeCoordinatorNotAvailable,
 	"a switchover has made the topic read-only: connect to the cluster where it is writable")

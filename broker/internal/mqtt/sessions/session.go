@@ -66,6 +66,10 @@ func (s *Service) ConnectMQTT(ctx context.Context, req mqtt.ConnectRequest) (_ m
 		}
 	}
 	l := s.currentLink()
+	if l.diskFull.Load() {
+		sp.warn(errNoSpace)
+		return nil, errNoSpace
+	}
 	x := &session{space: sp, link: l, conn: l.numbers.Add(1), req: req, persistent: req.Expiry > 0,
 		filters: map[string]bool{}, saved: state.Positions{}}
 	x.inbound, x.flights = map[uint16]bool{}, map[uint16]*flight{}
@@ -74,6 +78,9 @@ func (s *Service) ConnectMQTT(ctx context.Context, req mqtt.ConnectRequest) (_ m
 	l.add(x)
 	if err := x.connect(ctx); err != nil {
 		x.Close(mqtt.Disconnect{DiscardWill: true})
+		if isDiskFull(err) || err == mqtt.ErrUnavailable && s.ctx.Err() == nil {
+			sp.warn(err)
+		}
 		return nil, err
 	}
 	return x, nil
@@ -93,10 +100,13 @@ func checkConnect(req *mqtt.ConnectRequest) error {
 	}
 	req.Will = new(*req.Will)
 	req.Will.ClientID = req.ClientID
-	if mqtt.Reserved(req.Will.Topic) { // as in Mosquitto, the client connects, and its will is never published
+	// As in Mosquitto, a client with a forbidden will connects, and that will is never published.
+	if mqtt.Reserved(req.Will.Topic) {
 		req.Will = nil
 	} else if req.Permissions != nil {
-		return req.Permissions.Publish(req.Will.Topic)
+		if err := req.Permissions.Publish(req.Will.Topic); err != nil {
+			req.Will = nil
+		}
 	}
 	return nil
 }
@@ -152,6 +162,9 @@ func (x *session) resume(stored *state.Session, ends logEnds) {
 	for _, f := range slices.SortedFunc(maps.Values(stored.Flights), byOrder) {
 		x.resend(f)
 	}
+	if x.present {
+		x.skipPacketIDs()
+	}
 	x.saved.Advance(stored.Positions)
 	x.subscriber = x.hub.NewSubscriber(start)
 	x.leaveForbiddenShares()
@@ -163,6 +176,14 @@ func isShared(name string) bool {
 }
 
 func (x *session) Present() bool { return x.present }
+
+func (x *session) Admitted() bool {
+	if x.req.Permissions == nil {
+		return true
+	}
+	_, err := x.req.Permissions.Bind(x.service.namesTopics)
+	return err == nil
+}
 
 func (x *session) MaxMessage() int {
 	return x.service.Rules().Of(x.tenant).MaxBatchBytes - mqtt.RecordOverhead
@@ -223,6 +244,7 @@ func (x *session) Close(d mqtt.Disconnect) {
 	if d.Expiry != nil && x.persistent {
 		x.closing.Expiry = *d.Expiry
 	}
+	x.saveUnsentRetained()
 	x.finishClose()
 	changesTerms := d.DiscardWill && x.req.Will != nil || d.Expiry != nil
 	if x.closing != nil && changesTerms && x.service.ordered() {

@@ -93,7 +93,7 @@ func (r *round) take(o *outgoing) bool {
 	m, f := o.Message, o.repeats
 	switch {
 	case f != nil && (r.flights[f.id] != f || f.released): // the client has answered meanwhile
-	case m == nil, f == nil && state.Expired(m, r.nowMs):
+	case m == nil, state.Expired(m, r.nowMs):
 		r.discard(o)
 	case mqtt.IsStatistic(m.Topic) && !o.statistic: // another protocol or an earlier release has stored it
 		r.discard(o)

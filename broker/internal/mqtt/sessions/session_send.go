@@ -3,6 +3,7 @@ package sessions
 import (
 	"container/list"
 	"context"
+	"math/rand/v2"
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
@@ -24,6 +25,7 @@ type sender struct {
 	lastID        uint16
 	blocked       bool     // a message waits for an acknowledgement
 	releases      []uint16 // PUBRELs to send
+	releasing     int      // PUBRELs that wait for the coordinator
 	window        window
 	// first has the flights of the previous connection, and retained messages. These and the results of lookups go
 	// before all other messages.
@@ -93,6 +95,32 @@ func (x *session) resend(stored state.Flight) {
 	}
 	x.first = append(x.first, &outgoing{repeats: f, retainedTopic: stored.RetainedTopic,
 		Item: fanout.Item{Ref: stored.Ref, QoS: f.qos, Retain: stored.Retain, SubscriptionIDs: stored.SubscriptionIDs}})
+}
+
+// skipPacketIDs keeps a resumed session away from the packet IDs that its last connection has used, which are not all
+// stored. A client may acknowledge those late. That would complete another message, or be the wrong answer for its QoS.
+func (x *session) skipPacketIDs() { x.lastID += 1<<14 + rand.N[uint16](1<<15) }
+
+// saveUnsentRetained stores the retained messages that still wait as flights, so that the next connection gets them.
+func (x *session) saveUnsentRetained() {
+	if x.closing.Expiry == 0 || !x.service.ordered() {
+		return
+	}
+	r := round{session: x}
+	for _, o := range x.first {
+		if o.repeats != nil || o.statistic || o.QoS == 0 {
+			continue
+		}
+		if x.storedFlights >= mqtt.MaxInFlight || x.throttled(o) {
+			break
+		}
+		r.newFlight(o)
+	}
+	if len(r.progress.Sent) > 0 {
+		// A Progress that exceeds a budget ends the connection, which must not publish a discarded will.
+		x.link.submit(x.conn, &state.Closing{Close: *x.closing}, nil)
+		x.link.submit(x.conn, &r.progress, nil)
+	}
 }
 
 func (x *session) markSent(f *flight) {
@@ -201,7 +229,8 @@ func (x *session) Received(packetID uint16) bool {
 	return true
 }
 
-// release sends a PUBREL once no later connection can repeat the PUBLISH.
+// release sends a PUBREL once no later connection can repeat the PUBLISH. Many clients pass a message on at its
+// PUBREL, so one that needs no replication still follows the earlier ones that do.
 func (x *session) release(f *flight) {
 	send := func() {
 		if x.err == nil && x.flights[f.id] == f {
@@ -211,13 +240,17 @@ func (x *session) release(f *flight) {
 	}
 	x.markSent(f)
 	f.released = true
-	if !f.stored {
+	if !f.stored && x.releasing == 0 {
 		send()
 		return
 	}
+	x.releasing++
 	x.link.submit(x.conn, &state.Progress{Released: []uint16{f.id}}, func(r result) {
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		x.releasing--
 		if r.err == nil {
-			x.locked(send)
+			send()
 		}
 	})
 }

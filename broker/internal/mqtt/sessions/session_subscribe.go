@@ -265,9 +265,6 @@ func (x *session) addRetained(l *lookup, page state.Page) {
 		if since, ok := l.Since[r.Ref.Partition]; ok && r.Ref.Offset >= since {
 			continue // the subscription gets it from the log
 		}
-		if l.NoLocal && r.Message.ClientID == x.req.ClientID {
-			continue
-		}
 		x.queueRetained(l, r)
 	}
 	l.from = page.Next

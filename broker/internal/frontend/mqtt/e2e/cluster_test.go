@@ -102,13 +102,13 @@ func order(s suite) {
 	var sent []packet.Packet
 	for i := range 1500 {
 		m := []packet.Packet{message("order", strings.Repeat("x", i)), message(fmt.Sprint("sensors/order/", i), ""),
-			message("order", "\xff", number(packet.PayloadFormat, 1))}[i%3]
+			message("$SYS/order", "")}[i%3]
 		m.ID = uint16(i + 1)
 		sent = append(sent, m)
 	}
 	pub := s.clean(1, number(packet.RequestProblemInformation, 0)).send(sent...)
 	for i, m := range sent {
-		ack := pub.want(packet.PubAck, []packet.Reason{2: packet.PayloadFormatInvalid}[i%3])
+		ack := pub.want(packet.PubAck, []packet.Reason{2: packet.NotAuthorized}[i%3])
 		if ack.ID != m.ID || ack.Properties != nil {
 			s.Fatalf("got %+v for message %d", ack, m.ID)
 		}
@@ -125,8 +125,8 @@ func order(s suite) {
 func aliases(s suite) {
 	sub, alias := s.clean(1, number(packet.TopicAliasMaximum, 1)).subscribe("alias/#"), number(packet.TopicAlias, 7)
 	s.clean(2).publish("alias/a", "", alias).publish("", "", alias).publish("alias/b", "", alias).publish("", "", alias)
-	for i, topic := range []string{"alias/a", "", "alias/b", "alias/b"} {
-		if got := sub.receive(topic, "").Properties.Number(packet.TopicAlias, 0); got != []uint32{1, 1, 0, 0}[i] {
+	for i, topic := range []string{"alias/a", "alias/a", "alias/b", "alias/b"} {
+		if got := sub.receive(topic, "").Properties.Number(packet.TopicAlias, 0); got != 0 {
 			s.Errorf("message %d has alias %d", i, got)
 		}
 	}
@@ -167,8 +167,8 @@ func badInput(s suite) {
 	s.dial(1, packet.V311).raw("\x10\x07\x00\x04MQTT\x06").want(packet.ConnAck, packet.UnsupportedProtocolVersion)
 	s.dial(1, packet.V311).hello(packet.Login{}).want(packet.ConnAck, packet.ClientIDNotValid)
 	d := s.clean(1)
-	d.send(packet.Packet{Type: packet.PubRel, ID: 9}).want(packet.PubComp, packet.PacketIDNotFound)
-	d.send(packet.Packet{Type: packet.PubRec, ID: 9}).want(packet.PubRel, packet.PacketIDNotFound)
+	d.send(packet.Packet{Type: packet.PubRel, ID: 9}).want(packet.PubComp, packet.Success)
+	d.send(packet.Packet{Type: packet.PubRec, ID: 9}).want(packet.PubRel, packet.Success)
 	for id := range uint16(mqtt.MaxInFlight) {
 		d.send(packet.Packet{Type: packet.Publish, QoS: 2, ID: id + 1, Topic: "bad"})
 	}

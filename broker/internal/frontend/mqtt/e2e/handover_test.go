@@ -23,6 +23,7 @@ func TestHandover(t *testing.T) {
 	t.Parallel()
 	suite{t, brokertest.Start(t, brokertest.Options{Tune: withMQTT})}.runParallel(map[string]func(suite){
 		"quick reconnect": quickReconnect, "will order": willOrder, "takeover order": takeoverOrder,
+		"late acknowledgement": lateAcknowledgement,
 	})
 }
 
@@ -82,4 +83,17 @@ func takeoverOrder(s suite) {
 			next = max(next, n+1)
 		}
 	}
+}
+
+// lateAcknowledgement answers a delivery of the previous connection, as a client does whose handler was still running.
+func lateAcknowledgement(s suite) {
+	first := s.persistent(1, "late", false).subscribe("late")
+	s.clean(2).publish("late", "old")
+	old := first.receive("late", "old")
+	first.answer(packet.PubAck, old).disconnect()
+
+	second := s.persistent(2, "late", true)
+	s.clean(2).send(exactlyOnce("late", "new", 1)).want(packet.PubRec, 0)
+	next := second.receive("late", "new")
+	second.answer(packet.PubAck, old).answer(packet.PubRec, next).want(packet.PubRel, 0)
 }

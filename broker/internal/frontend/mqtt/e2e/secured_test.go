@@ -112,15 +112,18 @@ func acls(s secured) {
 	for login, reason := range map[packet.Login]packet.Reason{
 		{User: "ada"}:                    packet.NotAuthorized,
 		{User: "ada", Password: "wrong"}: packet.BadUserNameOrPassword,
-		{User: "ada", Password: "secret", Will: &forbidden}: packet.NotAuthorized,
 		{User: "bob", Password: "secret", ClientID: "hers"}: packet.NotAuthorized,
 	} {
 		s.dialTLS(s.plain, packet.V5).hello(login).want(packet.ConnAck, reason)
 	}
 	s.awaitLine("audit.log", "take-over", "REFUSED", "User:bob", "mqtt-session hers")
+	s.dialTLS(s.plain, packet.V5).connect(packet.Login{ClientID: "w", User: "ada", Password: "secret", Will: &forbidden})
+	s.as("ada", "w").publish("devices/ada/out", "no will before")
+	root.receive("devices/ada/out", "no will before")
 	ada.send(forbidden).want(packet.PubAck, packet.NotAuthorized)
 	s.dialTLS(s.plain, packet.V311).connect(packet.Login{User: "ada", Password: "secret", CleanStart: true}).
-		trySubscribe("#", packet.UnspecifiedError).send(forbidden).wantClosed()
+		trySubscribe("#", packet.UnspecifiedError).publish(forbidden.Topic, "dropped").ping()
+	ada.send(packet.Packet{Type: packet.Publish, Topic: forbidden.Topic}).ping()
 	for _, size := range []int{1, 500_000, 500_000, 1} { // also passes each way of reserving delivery memory
 		payload := strings.Repeat("x", size)
 		ada.publish("devices/ada/out", payload)
