@@ -2,12 +2,9 @@ package mosquitto
 
 import (
 	"bufio"
-	"errors"
 	"fmt"
-	"io"
 	"net"
 	"strings"
-	"syscall"
 
 	"github.com/eclipse/paho.golang/packets"
 
@@ -34,7 +31,7 @@ type connection struct {
 	session  *session
 	name     string
 	options  harness.Step // of the step connect
-	socket   *net.TCPConn
+	socket   net.Conn
 	version  int
 	assigned string
 	// delivered has the payloads of the unfinished deliveries by packet ID. All connections of a client ID share it.
@@ -80,7 +77,7 @@ func (c *connection) end(err error) {
 	c.closed = true
 	switch {
 	case c.abandoned:
-	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
+	case closedByServer(err):
 		c.note(rankEnd, "closed")
 	default:
 		c.note(rankEnd, "cannot decode: %v", err)

@@ -6,35 +6,23 @@
   real: PUBACK has the reason code 0x10.
   flotilla: PUBACK reports success.
   reason: The message is a record in a topic, which other protocols can read at any time.
+  clients: scripts/conformance/mqtt, TestDifferences/no_subscribers
 
 - id: delivery-before-the-release
   page: mqtt.md
   subject: A message with QoS 2
   real: Subscribers get it after the publisher's PUBREL.
   flotilla: Subscribers get it once it is stored, and only once.
-  reason: The replicated log must have the message before PUBREC, and subscribers read that log. The standard allows both.
+  reason: The replicated log must have the message before PUBREC, and subscribers read that log. The standard allows
+    both.
 
-- id: refused-message-before-5
+- id: user-without-acls
   page: mqtt.md
-  subject: A message that an ACL denies, with QoS 0 or before version 5
-  real: It is acknowledged and dropped.
-  flotilla: The connection is closed.
-  reason: Flotilla is safer here, because the client does not take a lost message for a stored one.
+  subject: A user whom no ACL allows any topic
+  real: The client connects, and its messages are dropped.
+  flotilla: It cannot connect. An open connection ends at a message whose refusal cannot be reported.
+  reason: A session takes replicated state, which needs a permission.
   untested: The servers of the comparison have no ACLs.
-
-- id: control-topics
-  page: mqtt.md
-  subject: A message to `$CONTROL/`
-  real: It goes to a plugin. Without one, it is acknowledged and dropped.
-  flotilla: It is dropped, and version 5 reports 0x87.
-  reason: Flotilla is safer here, because the client learns that its command had no effect.
-
-- id: payload-is-not-utf-8
-  page: mqtt.md
-  subject: A payload that is marked as UTF-8 and is not
-  real: It is delivered.
-  flotilla: It is refused with 0x99.
-  reason: Flotilla is safer here, because a subscriber may disconnect on such a message.
 
 - id: explicit-payload-format
   page: mqtt.md
@@ -58,20 +46,22 @@
   real: Version 5 gets a copy for each. Earlier versions get one copy, with the QoS of the first match.
   flotilla: The client gets one copy, with the highest QoS and all subscription identifiers.
   reason: A session has one position in each partition. The standard allows one copy, and requires the highest QoS.
+  clients: scripts/conformance/mqtt, TestDifferences/overlap
+
+- id: filter-beyond-the-acls
+  page: mqtt.md
+  subject: A filter that is wider than the user's ACLs
+  real: With `acl_file`, it is granted, and only the permitted messages are delivered.
+  flotilla: SUBACK refuses it.
+  reason: Every protocol checks the permission to read when a consumer subscribes.
+  untested: The servers of the comparison have no ACLs.
 
 - id: replaced-options
   page: mqtt.md
   subject: A second SUBSCRIBE to a filter
   real: No Local and Retain As Published keep their first values.
   flotilla: All options are replaced.
-  reason: Mosquitto has a bug, and violates MQTT-3.8.4-3.
-
-- id: own-retained-message
-  page: mqtt.md
-  subject: No Local and the client's own retained message
-  real: A new subscription gets it.
-  flotilla: A new subscription does not get it.
-  reason: Mosquitto has a bug, and violates MQTT-3.8.3-3.
+  reason: MQTT-3.8.4-3 replaces the whole subscription.
 
 - id: order-of-retained-messages
   page: mqtt.md
@@ -85,23 +75,32 @@
   subject: An offline member of a shared subscription
   real: It gets its turn. Its messages wait for it, and those with QoS 0 are dropped.
   flotilla: The connected members get all messages. Without any, messages of every QoS wait.
-  reason: Flotilla is safer here, because no message waits for a member that may never return.
+  reason: A shared subscription has one position in the log for all members.
 
 - id: unacknowledged-shared-message
   page: mqtt.md
   subject: A member that leaves before its PUBACK
   real: The message stays with the member's session, and ends with it.
   flotilla: The next connected member gets it as a new message.
-  reason: Flotilla is safer here, because the message is not lost.
+  reason: A message belongs to the shared subscription until it is acknowledged.
+  clients: scripts/conformance/mqtt, TestDifferences/shared
+
+- id: shared-dollar-topics
+  page: mqtt.md
+  subject: A shared subscription whose filter begins with `$`
+  real: It is granted, and matches nothing.
+  flotilla: It matches as any other subscription does, except for the statistics.
+  reason: Members can then share [`$topic/NAME`](#use-any-topic).
 
 # Deliveries and sessions
 
 - id: queue-limit
   page: mqtt.md
   subject: The backlog of a session
-  real: Messages beyond `max_queued_messages`, 1,000 by default, are dropped.
-  flotilla: It is limited only by the retention of the topics.
-  reason: Flotilla is safer here, because it drops no acknowledged message.
+  real: It is kept for any time, up to `max_queued_messages`, which is 1,000 by default.
+  flotilla: It has any length, and is kept for its topic's retention.
+  reason: A backlog is a position in the log.
+  clients: scripts/conformance/mqtt, TestDifferences/long_backlog
 
 - id: options-of-a-backlog
   page: mqtt.md
@@ -109,13 +108,16 @@
   real: They keep the old options, and are also sent after UNSUBSCRIBE.
   flotilla: They may get the new identifier or a higher QoS, and may be dropped after UNSUBSCRIBE.
   reason: A backlog is a position in the replicated log, and is matched when it is read.
+  clients: scripts/conformance/mqtt, TestDifferences/unsubscribed_backlog
 
 - id: unsent-retained-messages
   page: mqtt.md
   subject: Retained messages that were not yet sent when a connection ends
   real: The session gets them when it resumes.
-  flotilla: The client gets them when it subscribes again.
-  reason: Each session would otherwise replicate a list of all retained messages that it matches.
+  flotilla: It gets them with the DUP flag, up to 1,024 messages or about 256 KiB. For more, or after a crash of its
+    broker, the client must subscribe again.
+  reason: A session replicates them as unacknowledged deliveries when its connection ends.
+  clients: scripts/conformance/mqtt, TestDifferences/unsent_retained
 
 - id: qos-0-behind-the-window
   page: mqtt.md
@@ -123,34 +125,28 @@
   real: It overtakes them.
   flotilla: It waits behind them.
   reason: A session reads each partition in order. The standard allows both.
+  clients: scripts/conformance/mqtt, TestDifferences/full_window
 
 - id: window-after-a-reconnect
   page: mqtt.md
   subject: Unacknowledged messages beyond the Receive Maximum of a new connection
   real: All are sent again at once.
   flotilla: The limit applies to them.
-  reason: Mosquitto has a bug, and violates MQTT-3.3.4-9.
+  reason: MQTT-3.3.4-9 applies the limit to each connection.
 
 - id: window-after-a-skipped-message
   page: mqtt.md
   subject: A PUBREC with an error, or a message above the subscriber's Maximum Packet Size
   real: It can count against the Receive Maximum until the client reconnects.
   flotilla: The delivery is complete.
-  reason: Mosquitto has a bug that stops all deliveries with QoS 1 and 2.
+  reason: The standard ends the delivery in both cases.
 
 - id: expiry-in-flight
   page: mqtt.md
-  subject: A message that expires after it was sent and before its acknowledgement
-  real: It is not sent again.
-  flotilla: It is sent again after a reconnect.
-  reason: Mosquitto has a bug, and violates MQTT-4.4.0-1.
-
-- id: outgoing-aliases
-  page: mqtt.md
-  subject: Topic aliases in deliveries
-  real: There are none.
-  flotilla: They are used up to the client's Topic Alias Maximum.
-  reason: The client has asked for them, and they save bandwidth.
+  subject: A message with QoS 2 that expires between its PUBLISH and the PUBREC
+  real: The next connection gets nothing.
+  flotilla: The next connection gets a PUBREL.
+  reason: A client that remembers the packet ID would take a later message for a duplicate.
 
 - id: handover
   page: mqtt.md
@@ -166,22 +162,18 @@
   page: mqtt.md
   subject: A will without a delay, when another connection resumes the session
   real: It is dropped.
-  flotilla: It is published.
-  reason: Mosquitto has a bug, and violates MQTT-3.1.2-8.
+  flotilla: It is published, before any message of the new connection.
+  reason: MQTT-3.1.2-8 publishes the will of any connection that ends without DISCONNECT.
+  clients: scripts/conformance/mqtt, TestDifferences/will_at_takeover
 
 - id: will-at-the-end-of-a-session
   page: mqtt.md
   subject: A delayed will whose session ends by a clean start, or with its connection
   real: A clean start drops it. Otherwise it waits for the whole delay.
   flotilla: It is published when the session ends.
-  reason: Mosquitto has a bug, and violates MQTT-3.1.2-8.
-
-- id: disconnect-with-an-error
-  page: mqtt.md
-  subject: DISCONNECT with an error code
-  real: The will is dropped.
-  flotilla: The will is published.
-  reason: Mosquitto has a bug. By MQTT-3.1.2-8, only the code 0x00 deletes the will.
+  reason: A will is part of its session, as in MQTT-3.1.2-8. A session that lasts for the delay and is resumed
+    suppresses it.
+  clients: scripts/conformance/mqtt, TestDifferences/will_delay
 
 - id: own-will
   page: mqtt.md
@@ -197,7 +189,8 @@
   subject: The topics below `$SYS/broker/`
   real: There are `heap/` and `load/sockets/`, but no `messages/inflight`.
   flotilla: There is `messages/inflight`, which Mosquitto's manual lists, but neither of the others.
-  reason: The heap and the sockets before a login belong to all tenants. The [metrics](../operating/monitoring.md) have them.
+  reason: The heap and the sockets before a login belong to all tenants. The [metrics](../operating/monitoring.md) have
+    them.
 
 - id: statistics-are-not-stored
   page: mqtt.md
@@ -224,24 +217,20 @@
 
 - id: reason-codes
   page: mqtt.md
-  subject: The codes for an unknown packet ID, the topic alias 0, an empty topic or SUBSCRIBE, and invalid options or properties
-  real: They are 0x00, 0x81 or 0x82.
-  flotilla: They are 0x92, 0x94, 0x81 or 0x82, as the standard names them.
-  reason: Mosquitto deviates from the standard.
-
-- id: tolerated-errors
-  page: mqtt.md
-  subject: A subscription identifier in a client's PUBLISH, and a share name that is empty or has a wildcard
-  real: They are accepted.
-  flotilla: The connection is closed.
-  reason: Mosquitto has a bug, and does not check MQTT-3.3.4-6, MQTT-4.8.2-1 and MQTT-4.8.2-2.
+  subject: The code that ends a connection after the topic alias 0, an empty topic or SUBSCRIBE, or invalid options or
+    properties
+  real: It is 0x81 or 0x82.
+  flotilla: It is 0x94, 0x81 or 0x82.
+  reason: These are the codes that the standard names.
 
 - id: default-limits
   page: mqtt.md
   subject: The default limits
   real: They are 20 unacknowledged messages, 10 topic aliases, 200 topic levels and packets of 256 MiB.
   flotilla: They are 1,024 messages, 64 aliases, any number of levels and packets of 4 MiB.
-  reason: Each acknowledgement waits for a quorum, so throughput needs a larger window. Each message is replicated as a whole.
+  reason: Each acknowledgement waits for a quorum, so throughput needs a larger window. Each message is replicated as a
+    whole.
+  clients: scripts/conformance/mqtt, TestDifferences/large_message
 
 - id: sizes-of-session-state
   page: mqtt.md
@@ -249,3 +238,4 @@
   real: Each field may have 65,535 bytes.
   flotilla: They have [lower limits](#limits).
   reason: Sessions are replicated, and each replica keeps them in memory.
+  clients: scripts/conformance/mqtt, TestDifferences/long_names

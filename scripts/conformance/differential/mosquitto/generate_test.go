@@ -10,20 +10,20 @@ import (
 	"github.com/flotilla-log/flotilla/scripts/conformance/differential/harness"
 )
 
-var (
-	topics  = []string{"t", "t/a", "t/b", "t/a/c", "t/", "$x/%n/d"}
-	filters = []string{"t", "t/a", "t/b", "t/#", "t/+", "t/a/#", "+/+/c", "+", "$x/%n/#", "gone/a", "gone/b", "gone/c"}
-)
+// identity is the same for all connections of a client.
+type identity struct {
+	name, id, willTopic string
+	window              int // the Receive Maximum, or 0
+}
 
 // client is what the generator knows about a client ID. It needs that to avoid the kept differences.
 type client struct {
-	name                  string
+	identity
 	version               int
 	connected, persistent bool
 	bridge                bool
 	manual, limited       bool // it withholds acknowledgements; it has a Maximum Packet Size
 	will, delayed         bool // the session has a will; that will has a delay
-	window                int  // the Receive Maximum of all its connections, or 0
 	aliases               map[int]bool
 	subscriptions         map[string][]string // the options No Local and Retain As Published, by filter
 }
@@ -31,32 +31,40 @@ type client struct {
 // generator makes one scenario. It has three clients, the members of a shared subscription, and a watcher. The watcher
 // subscribes to everything, which avoids no-matching-subscribers and shows each will when it is published.
 type generator struct {
-	*rand.Rand
-	steps    []harness.Step
-	clients  []*client
-	members  map[string]bool
-	shared   []string          // the words of the members' SUBSCRIBE
-	retained map[string]string // the publisher of each topic that may have a retained message
-	leastQoS int
-	worker   client // the only member of a second shared subscription
-	withheld bool   // some client has withheld acknowledgements
-	mayWait  bool
+	grammar
+	topics       []string // those that clients publish to
+	allTopics    []string // with those of the wills
+	workerFilter string
+	steps        []harness.Step
+	clients      []*client
+	members      map[string]bool
+	shared       []string        // the words of the members' SUBSCRIBE
+	retained     map[string]bool // the topics that may have a retained message
+	leastQoS     int
+	worker       client // the only member of a second shared subscription
+	withheld     bool   // some client has withheld acknowledgements
+	mayWait      bool
 }
 
 func generate(random *rand.Rand) harness.Scenario {
-	g := &generator{Rand: random, members: map[string]bool{}, retained: map[string]string{}, mayWait: random.IntN(6) == 0}
-	for _, name := range []string{"a", "b", "c"} {
-		g.clients = append(g.clients, &client{name: name, subscriptions: map[string][]string{}})
+	g := &generator{grammar: grammar{random}, members: map[string]bool{}, retained: map[string]bool{},
+		mayWait: random.IntN(6) == 0}
+	g.allTopics = g.family(8)
+	g.topics = g.allTopics[:5]
+	for i, name := range []string{"a", "b", "c"} {
+		who := identity{name: name, id: g.text() + name, willTopic: g.allTopics[len(g.topics)+i]}
+		g.clients = append(g.clients, &client{identity: who, subscriptions: map[string][]string{}})
 	}
+	g.workerFilter = "$share/h" + g.level() + "/" + g.sharedFilter()
 	g.leastQoS = g.IntN(6) / 5
 	if g.IntN(4) == 0 {
 		g.clients[0].window = 1 + g.IntN(3)
 		g.leastQoS = 1 // avoids qos-0-behind-the-window
 	}
-	g.shared = []string{"$share/g/" + g.pick("t/#", "t/+", "t/a"), g.qos("qos"), g.maybe(2, "sub-id=9"),
+	g.shared = []string{"$share/" + g.shareName() + "/" + g.sharedFilter(), g.qos("qos"), g.maybe(2, "sub-id=9"),
 		g.maybe(2, "as-published=true")}
-	g.add("connect", "watcher", g.broker())
-	g.add("subscribe", "watcher", "#", "$x/%n/#", g.qos("qos"), g.maybe(2, "as-published=true"))
+	g.add("connect", "watcher", g.broker(), g.maybe(3, "id="), g.transport())
+	g.add("subscribe", "watcher", "#", "^/%n/#", "$x/%n/#", g.qos("qos"), g.maybe(2, "as-published=true"))
 	for length := 20 + g.IntN(21); len(g.steps) < length; {
 		g.step(harness.Pick(random, g.clients...))
 	}
@@ -70,7 +78,15 @@ func (g *generator) add(verb string, words ...string) {
 func (g *generator) pick(words ...string) string     { return harness.Pick(g.Rand, words...) }
 func (g *generator) maybe(n int, word string) string { return harness.Sometimes(g.Rand, n, word) }
 func (g *generator) broker() string                  { return fmt.Sprint("broker=", g.IntN(3)) }
-func (g *generator) payload() string                 { return fmt.Sprint("m", len(g.steps)) }
+func (g *generator) transport() string               { return g.maybe(6, "websocket=true") }
+func (g *generator) filter() string {
+	return g.filterNear(g.pick(g.pick(g.topics...), g.pick(g.allTopics...)))
+}
+
+func (g *generator) payload() string { return fmt.Sprint("m", len(g.steps), g.maybe(6, "\x00\xff")) }
+
+// sharedFilter never begins with a dollar sign, which avoids shared-dollar-topics.
+func (g *generator) sharedFilter() string { return strings.Replace(g.filter(), "$x/", "^+/", 1) }
 
 func (g *generator) qos(name string) string {
 	return fmt.Sprint(name, "=", g.leastQoS+g.IntN(3-g.leastQoS))
@@ -81,9 +97,11 @@ func (g *generator) step(c *client) {
 	case !c.connected && n < 50, c.connected && n < 8:
 		g.connect(c)
 	case !c.connected:
-		g.add("publish", "watcher", g.pick(topics...), g.payload(), g.qos("qos"))
+		g.add("publish", "watcher", g.pick(g.topics...), g.payload(), g.qos("qos"))
 	case n < 32 || len(c.subscriptions) == 0 && n < 60:
 		g.subscribe(c)
+	case n < 44 && c.persistent:
+		g.interrupt(c)
 	case n < 66:
 		g.publish(c)
 	case n < 70:
@@ -102,19 +120,47 @@ func (g *generator) step(c *client) {
 	}
 }
 
+// interrupt resumes a session that has a backlog and, if the client withholds its answers, unfinished deliveries.
+func (g *generator) interrupt(c *client) {
+	publish := func() {
+		words := []string{"watcher", g.topicFor(c), g.payload(), g.qos("qos")}
+		g.add("publish", append(words, g.properties(&client{version: 5}, "")...)...)
+	}
+	publish()
+	g.end(c)
+	publish()
+	g.connect(c)
+}
+
+// topicFor prefers a topic to which a client subscribes.
+func (g *generator) topicFor(c *client) string {
+	for _, i := range g.Perm(len(g.topics)) {
+		for filter := range c.subscriptions {
+			if matches(filter, g.topics[i]) {
+				return g.topics[i]
+			}
+		}
+	}
+	return g.pick(g.topics...)
+}
+
 func (g *generator) connect(c *client) {
 	// A clean start would end a will's delay (will-at-the-end-of-a-session). Resuming a connected session would publish a
 	// will without a delay (will-at-a-takeover).
 	clean := g.IntN(4) == 0 && !c.delayed || c.will && !c.delayed && c.persistent
-	words := []string{c.name, g.broker(), flagged(!clean, "clean=false"), g.maybe(8, "username=u")}
+	words := []string{c.name, g.broker(), flagged(!clean, "clean=false"), "id=" + c.id, g.transport(),
+		g.maybe(4, "keep-alive=3600")}
+	if g.IntN(6) == 0 {
+		words = append(words, "username="+g.text(), g.maybe(2, "password="+g.payload()))
+	}
 	if c.connected && !c.delayed {
 		words = append(words, g.pick("", "", "after=drop", "after=disconnect"))
 	}
 	if clean || !c.persistent {
 		clear(c.subscriptions)
 	}
-	*c = client{name: c.name, window: c.window, subscriptions: c.subscriptions, connected: true, aliases: map[int]bool{},
-		version: harness.Pick(g.Rand, 3, 4, 4, 5, 5, 5, 5), persistent: !clean, manual: g.IntN(3) == 0}
+	*c = client{identity: c.identity, subscriptions: c.subscriptions, connected: true, aliases: map[int]bool{},
+		version: harness.Pick(g.Rand, 3, 4, 4, 5, 5, 5, 5), persistent: !clean, manual: g.IntN(2) == 0}
 	if c.window > 0 { // the window never shrinks, which avoids window-after-a-reconnect
 		c.version = 5
 		c.manual = g.IntN(4) > 0
@@ -130,10 +176,10 @@ func (g *generator) connect(c *client) {
 		c.persistent = g.IntN(4) > 0
 		c.limited = !c.persistent && c.window == 0 && g.IntN(2) == 0 // avoids window-after-a-skipped-message
 		words = append(words, flagged(c.persistent, g.pick("session-expiry=3600", "session-expiry=4294967295")),
-			flagged(c.limited, "packet-max=200"), g.maybe(8, "problems=0"), g.maybe(8, "response-info=1"),
-			g.maybe(8, "user=k:v"))
+			flagged(c.limited, "packet-max=280"), g.maybe(8, "problems=0"), g.maybe(8, "response-info=1"),
+			g.maybe(8, "user=k:v"), g.maybe(4, "alias-max=2"))
 	}
-	if g.IntN(3) == 0 {
+	if c.name != "b" && g.IntN(2) == 0 { // without a will, one client can subscribe to anything
 		words = append(words, g.will(c)...)
 	}
 	g.add("connect", words...)
@@ -144,17 +190,18 @@ func (g *generator) will(c *client) []string {
 	c.delayed = c.version == 5 && c.persistent && g.IntN(3) == 0
 	retain := g.IntN(3) == 0
 	if retain {
-		g.retained["gone/"+c.name] = c.name
+		g.retained[c.willTopic] = true
 	}
-	return append(g.properties(c, "will-"), "will=gone/"+c.name, "will-payload="+g.payload(), g.qos("will-qos"),
+	return append(g.properties(c, "will-"), "will="+c.willTopic, "will-payload="+g.payload(), g.qos("will-qos"),
 		flagged(retain, "will-retain=true"), flagged(c.delayed, "will-delay=3600"))
 }
 
 // properties never has the payload format 0, which avoids explicit-payload-format.
 func (g *generator) properties(c *client, prefix string) (words []string) {
-	for _, property := range []string{"format=1", g.pick("expiry=5000", "expiry=0"), "type=text", "response=reply",
-		"correlation=\x00\xff", "user=k:1", g.pick("user=k:2", "user=mqtt-qos:0", "user=:")} {
-		words = append(words, flagged(c.version == 5, g.maybe(6, prefix+property)))
+	for _, property := range []string{"format=1", g.pick("expiry=5000", "expiry=0"), "type=" + g.text(),
+		"response=" + g.relative(g.pick(g.topics...)), "correlation=\x00\xff", "user=k:1",
+		g.pick("user=k:2", "user=mqtt-qos:0", "user=:", "user="+g.text()+":"+g.text())} {
+		words = append(words, flagged(c.version == 5, g.maybe(4, prefix+property)))
 	}
 	return words
 }
@@ -164,42 +211,28 @@ func (g *generator) end(c *client) {
 	case n < 4:
 		g.add("drop", c.name)
 	case n == 4:
-		g.add(g.pick("publish", "subscribe"), c.name, "t/#/invalid", "qos=1")
+		g.add(g.pick("publish", "subscribe", "unsubscribe"), c.name, g.invalidNear(g.pick(g.topics...)), "qos=1")
 	case n == 5 && c.version == 5:
 		g.add("disconnect", c.name, "reason=4")
 	case n == 6 && c.version == 5:
 		g.add("disconnect", c.name, "session-expiry=0")
 		c.persistent, c.delayed = false, false
 	default:
-		g.add("disconnect", c.name)
+		g.add("disconnect", c.name, flagged(c.version == 5, g.maybe(2, g.pick("reason=0x80", "reason=0x98"))))
 		c.delayed = false
 	}
 	c.connected, c.will = false, c.delayed
 }
 
-func matches(filter, topic string) bool {
-	if topic[0] == '$' && filter[0] != '$' {
-		return false
-	}
-	levels := strings.Split(topic, "/")
-	wanted := strings.Split(filter, "/")
-	for i, want := range wanted {
-		if want == "#" {
-			return true
-		}
-		if i == len(levels) || want != "+" && want != levels[i] {
-			return false
-		}
-	}
-	return len(levels) == len(wanted)
-}
-
-func overlap(a, b string) bool {
-	return slices.ContainsFunc(topics, func(topic string) bool { return matches(a, topic) && matches(b, topic) })
+func (g *generator) overlap(a, b string) bool {
+	return slices.ContainsFunc(g.allTopics, func(topic string) bool { return matches(a, topic) && matches(b, topic) })
 }
 
 func (g *generator) subscribe(c *client) {
-	filter := g.pick(filters...)
+	filter := g.filter()
+	if g.IntN(4) == 0 {
+		filter = g.knownFilter(c)
+	}
 	options, existed := c.subscriptions[filter]
 	if !existed && c.version == 5 { // the options never change, which avoids replaced-options
 		options = []string{g.maybe(4, "no-local=true"), g.maybe(3, "as-published=true")}
@@ -212,20 +245,20 @@ func (g *generator) subscribe(c *client) {
 		options = implied
 	}
 	for other := range c.subscriptions {
-		if other != filter && overlap(other, filter) { // avoids overlapping-subscriptions
+		if other != filter && g.overlap(other, filter) { // avoids overlapping-subscriptions
 			return
 		}
 	}
 	switch {
-	case filter == "gone/"+c.name: // avoids own-will
+	case matches(filter, c.willTopic) && c.name != "b": // avoids own-will
 	case existed && c.window > 0: // avoids options-of-a-backlog
-	case c.version < 5 && (strings.Join(options, "") != strings.Join(implied, "") || g.retainedDiffer(c, filter, options)):
+	case c.version < 5 && (strings.Join(options, "") != strings.Join(implied, "") || g.retainedDiffer(c, filter)):
 	case c.version < 5:
 		c.subscriptions[filter] = options
-		g.add("subscribe", c.name, filter, g.maybe(4, "unused/#"), g.qos("qos"))
+		g.add("subscribe", c.name, filter, g.maybe(4, "$y/%n/#"), g.qos("qos"))
 	default:
 		handling := g.pick("", "", "handling=1", "handling=2")
-		if g.retainedDiffer(c, filter, options) {
+		if g.retainedDiffer(c, filter) {
 			handling = "handling=2"
 		}
 		c.subscriptions[filter] = options
@@ -234,44 +267,49 @@ func (g *generator) subscribe(c *client) {
 	}
 }
 
-// retainedDiffer reports whether a subscription's retained messages could show order-of-retained-messages,
-// own-retained-message or unsent-retained-messages.
-func (g *generator) retainedDiffer(c *client, filter string, options []string) bool {
-	count, own := 0, false
-	for topic, publisher := range g.retained {
+// knownFilter mostly returns the filter of one of the client's subscriptions.
+func (g *generator) knownFilter(c *client) string {
+	return g.pick(append(slices.Sorted(maps.Keys(c.subscriptions)), g.filter())...)
+}
+
+// retainedDiffer reports whether a subscription's retained messages could show order-of-retained-messages or
+// unsent-retained-messages.
+func (g *generator) retainedDiffer(c *client, filter string) bool {
+	count := 0
+	for topic := range g.retained {
 		if matches(filter, topic) {
 			count++
-			own = own || publisher == c.name
 		}
 	}
-	return count > 1 || count > 0 && c.window > 0 || own && slices.Contains(options, "no-local=true")
+	return count > 1 || count > 0 && c.window > 0
 }
 
 func (g *generator) unsubscribe(c *client) {
 	if c.window > 0 { // avoids options-of-a-backlog
 		return
 	}
-	filter := g.pick(append(slices.Sorted(maps.Keys(c.subscriptions)), g.pick(filters...))...)
+	filter := g.knownFilter(c)
 	delete(c.subscriptions, filter)
 	g.add("unsubscribe", c.name, filter, g.maybe(4, "unknown"))
 }
 
 // publish always releases a message with QoS 2, which avoids delivery-before-the-release.
 func (g *generator) publish(c *client) {
-	topic, payload := g.pick(topics...), g.payload()
-	words := append(g.properties(c, ""), g.qos("qos"), g.maybe(8, "size=300"), g.maybe(8, "count=3"))
+	topic, payload := g.topicFor(harness.Pick(g.Rand, g.clients...)), g.payload()
+	words := append(g.properties(c, ""), g.qos("qos"), g.maybe(8, "size=300"), g.maybe(8, "count=3"),
+		flagged(c.version == 5, g.maybe(10, "sub-id=77")))
 	alias := 1 + g.IntN(2)
 	switch n := g.IntN(12); {
 	case n < 3:
-		g.retained[topic] = c.name
-		words = append(words, "retain=true")
+		g.retained[topic] = true
+		words = append(words, "retain=true", flagged(c.version == 5, g.maybe(3, "alias=3")))
 	case n == 3:
 		delete(g.retained, topic)
 		g.steps = append(g.steps, harness.Step{Verb: "publish",
 			Words: []string{c.name, topic, "", g.qos("qos"), "retain=true"}})
 		return
 	case n == 4:
-		topic = g.pick("$SYS/%n", "$share/g/t")
+		topic = g.pick("$SYS/%n", "$share/g/t", "$CONTROL/%n")
 	case n < 7 && c.aliases[alias]:
 		step := harness.NewStep("publish", append([]string{payload, fmt.Sprint("alias=", alias)}, words...)...)
 		step.Words = append([]string{c.name, ""}, step.Words...)
@@ -292,7 +330,7 @@ func (g *generator) changeMember() {
 		g.add("unsubscribe", name, g.shared[0])
 		g.add(g.pick("drop", "disconnect"), name)
 	} else {
-		g.add("connect", name, "pool=members", g.broker())
+		g.add("connect", name, "pool=members", g.broker(), g.transport())
 		g.add("subscribe", append([]string{name}, g.shared...)...)
 	}
 	g.members[name] = !g.members[name]
@@ -309,7 +347,7 @@ func (g *generator) changeWorker() {
 	}
 	g.add("connect", "worker", "clean=false", g.broker(), g.pick("version=4", "session-expiry=3600"))
 	if !w.persistent || g.IntN(3) == 0 {
-		g.add("subscribe", "worker", "$share/h/t/#", g.qos("qos"))
+		g.add("subscribe", "worker", g.workerFilter, g.qos("qos"))
 	}
 	w.connected, w.persistent = true, true
 }
@@ -320,14 +358,14 @@ func (g *generator) letTimePass(c *client) {
 	case c.version < 5:
 		return
 	case !g.withheld: // avoids expiry-in-flight
-		topic := g.pick(topics...)
-		g.retained[topic] = c.name
+		topic := g.pick(g.topics...)
+		g.retained[topic] = true
 		g.add("publish", c.name, topic, g.payload(), g.qos("qos"), "expiry=3", "retain=true")
 		g.add("wait", "4s")
 	case c.persistent:
 		g.add("disconnect", c.name, "session-expiry=1")
 		g.add("wait", "3s")
-		*c = client{name: c.name, window: c.window, subscriptions: c.subscriptions}
+		*c = client{identity: c.identity, subscriptions: c.subscriptions}
 	default:
 		return
 	}

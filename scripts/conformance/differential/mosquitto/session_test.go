@@ -119,11 +119,11 @@ func (s *session) Do(call harness.Call) []string {
 }
 
 // ping makes a round trip on each connection. Mosquitto has one thread, so it has then sent all that is due, however
-// slow the machine is. A connection with a keep-alive stays silent.
+// slow the machine is. A connection with a keep-alive below an hour stays silent.
 func (s *session) ping(call harness.Call) {
 	s.locked(func() {
 		for _, c := range s.connections {
-			if c.accepted && !c.closed && c.options.Option("keep-alive") == "" {
+			if c.accepted && !c.closed && c.options.Int("keep-alive", 3600) >= 3600 {
 				c.fences++
 				c.send(&packets.Pingreq{})
 			}

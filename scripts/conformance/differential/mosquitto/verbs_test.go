@@ -59,6 +59,7 @@ func (s *session) messageProperties(step harness.Step, prefix string) *packets.P
 //	response-info, method, user       the fields and properties of CONNECT
 //	will=TOPIC, will-payload, will-size, will-qos, will-retain, will-delay, and will- with each message property
 //	broker=N, server=defaults         where to connect
+//	websocket=true                    see dial
 //	after=drop|disconnect             ends the earlier connection, and does not wait for the server to notice
 //	ack=manual                        withholds the answers to deliveries until the step ack
 //	respond=true                      answers each message that has a response topic
@@ -70,11 +71,11 @@ func (s *session) connect(call harness.Call) []string {
 		listener = "defaults"
 	}
 	s.locked(func() { s.retire(call.Arg(0), call.Option("after")) })
-	socket, err := new(net.Dialer).DialContext(call.Context, "tcp", s.server.Addr(listener, call.Int("broker", 0)))
+	socket, err := s.dial(call, listener)
 	if err != nil {
 		return []string{"cannot connect"}
 	}
-	c := &connection{session: s, name: call.Arg(0), options: call.Step, socket: socket.(*net.TCPConn),
+	c := &connection{session: s, name: call.Arg(0), options: call.Step, socket: socket,
 		version: call.Int("version", 5), statistics: map[string]bool{}, unreleased: map[uint16]bool{}}
 	s.locked(func() {
 		p := s.connectPacket(call.Step, c.version)
@@ -207,7 +208,7 @@ func (s *session) send(c *connection, step harness.Step) error {
 		users.SessionExpiryInterval = optional[uint32](step, "session-expiry")
 		c.send(&packets.Disconnect{ReasonCode: reasonOf(step), Properties: users})
 	case "drop":
-		_ = c.socket.CloseWrite()
+		closeWrite(c.socket)
 	case "raw":
 		b, err := hex.DecodeString(strings.Join(step.Args()[1:], ""))
 		if err != nil {
