@@ -2,7 +2,6 @@ package mqtt
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 	"sync/atomic"
 
@@ -12,8 +11,6 @@ import (
 const (
 	// SystemPrefix begins the MQTT topics of the statistics.
 	SystemPrefix = "$SYS/"
-	// ControlPrefix begins the MQTT topics on which Mosquitto's plugins take commands.
-	ControlPrefix = "$CONTROL/"
 	// StatisticsIntervalSetting is the setting of the cluster that says how often the statistics are updated.
 	StatisticsIntervalSetting = "mqtt.sys.interval.ms"
 	// DefaultStatisticsIntervalMs is the default of StatisticsIntervalSetting.
@@ -27,16 +24,12 @@ const (
 // acknowledgement.
 var ErrReserved = errors.New("the topic name is reserved for the broker")
 
-// ErrNoPlugin is ErrReserved for a topic with ControlPrefix. As in Mosquitto without a plugin, every client gets an
-// ordinary acknowledgement.
-var ErrNoPlugin = fmt.Errorf("%w, which has no plugins", ErrReserved)
-
 // Reserved reports whether no client may publish to a topic, whatever the ACLs say. The names are Mosquitto's.
 func Reserved(topic string) bool {
 	if strings.HasPrefix(topic, "$SYS") {
 		return !filter.Match(bridgeStates, topic)
 	}
-	return strings.HasPrefix(topic, "$share") || strings.HasPrefix(topic, ControlPrefix)
+	return strings.HasPrefix(topic, "$share") || strings.HasPrefix(topic, "$CONTROL/")
 }
 
 // IsStatistic reports whether subscribers take a message with this topic for one of the broker's statistics.

@@ -10,6 +10,7 @@ from paho.mqtt.properties import Properties
 
 HOST, PORT = sys.argv[1].split(":")
 TOPIC = CASE = sys.argv[2]
+CERTIFICATES = sys.argv[3] if len(sys.argv) > 3 else None
 TIMEOUT = 60
 
 
@@ -24,16 +25,23 @@ def equal(got, want):
     assert got == want, f"got {got}, want {want}"
 
 
+def log_in(client, user):
+    folder = f"{CERTIFICATES}/client-{user}"
+    client.tls_set(f"{folder}/ca.crt", f"{folder}/tls.crt", f"{folder}/tls.key")
+
+
 class Device:
     """A client of version 5 whose calls wait for their answers."""
 
-    def __init__(self, name, manual=False, will=None, delay=0, expiry=600, **connect):
+    def __init__(self, name, manual=False, will=None, delay=0, expiry=600, user=None, **connect):
         self.answers, self.messages = queue.Queue(), queue.Queue()
         self.client = c = mqtt.Client(mqtt.CallbackAPIVersion.VERSION2, CASE + name, protocol=mqtt.MQTTv5,
                                       manual_ack=manual, reconnect_on_failure=False)
         c.on_connect = c.on_publish = c.on_subscribe = c.on_unsubscribe = c.on_disconnect = (
             lambda _c, _u, _id, reason, _p: self.answers.put(reason))
         c.on_message = lambda _c, _u, message: self.messages.put(message)
+        if user:
+            log_in(c, user)
         if will:
             c.will_set(TOPIC, will, 1, properties=properties(PacketTypes.WILLMESSAGE, WillDelayInterval=delay))
         c.connect(HOST, int(PORT), clean_start=False,
@@ -155,6 +163,40 @@ def long_names():
     equal(Device("x" * 257).connack, "Client identifier not valid")
     equal(Device("a", will="x" * 65535).connack, "Implementation specific error")
     Device("a").subscribe("x" * 1025, want="Implementation specific error").subscribe("x" * 1024)
+
+
+def denied_message():
+    """A client of version 3.1.1 gets no acknowledgement, also when it repeats the message."""
+    watcher = Device("w", user="admin").subscribe("#")
+    for qos in 1, 2:
+        events = queue.Queue()
+        c = mqtt.Client(mqtt.CallbackAPIVersion.VERSION2, f"{CASE}{qos}", False, events, mqtt.MQTTv311)
+        c.on_connect = lambda _c, seen, _f, reason, _p: seen.put(reason)
+        c.on_disconnect = lambda _c, seen, *_: seen.put("closed")
+        log_in(c, "ada")
+        c.connect(HOST, int(PORT))
+        c.loop_start()
+        equal(events.get(timeout=TIMEOUT), "Success")
+        c.publish("denied", "dropped", 0)
+        c.publish("allowed/a", "stored", 1).wait_for_publish(TIMEOUT)
+        assert events.empty()
+        denied = c.publish("denied", "refused", qos)
+        equal([events.get(timeout=TIMEOUT) for _ in range(3)], ["closed", "Success", "closed"])
+        assert not denied.is_published()
+        c.disconnect()
+    Device("p", user="ada").publish("refused", topic="denied", want="Not authorized").publish("last", topic="allowed/a")
+    watcher.receive("stored", "stored", "last")
+
+
+def wide_filter():
+    """The client learns of the refusal, and can subscribe to a narrower filter."""
+    a = Device("a", user="ada").subscribe("#", want="Not authorized").subscribe("allowed/#")
+    Device("p", user="admin").publish("hidden", topic="denied").publish("visible", topic="allowed/a")
+    a.receive("visible")
+
+
+def user_without_acls():
+    equal(Device("a", user="bob").connack, "Not authorized")
 
 
 globals()[CASE]()

@@ -47,12 +47,12 @@ func (c *conn) publish(p *packet.Packet) error {
 
 // published is done for the outcome of a PUBLISH. A queue's refusal must not close the connection, because the client
 // would then repeat a message that MQTT's subscribers have, for as long as the queue refuses it. The same holds for a
-// reserved topic, which no repetition can reach, and for one that an ACL denies.
+// reserved topic, which no repetition can reach.
 func (p *pending) published(err error) {
 	switch c := p.conn; {
-	case err == nil, !c.survives(err):
+	case err == nil, !p.survives(err):
 		p.done(err)
-	case c.version < packet.V5, p.id == 0, errors.Is(err, mqtt.ErrNoPlugin):
+	case c.version < packet.V5, p.id == 0:
 		p.done(nil)
 	case p.answer == packet.PubRec: // the client will send no PUBREL, and may use the packet ID again
 		c.session.Release(p.id, func(_ bool, failure error) { p.done(cmp.Or(failure, err)) })
@@ -61,12 +61,16 @@ func (p *pending) published(err error) {
 	}
 }
 
-// survives reports whether the connection goes on after a refusal that its client cannot be told.
-func (c *conn) survives(err error) bool {
-	if api.CodeOf(err) == api.CodeTopicNotAuthorized {
-		return !c.SessionOver() && c.session.Admitted() // a client that could not connect now is disconnected
+// survives reports whether the connection goes on after a refusal.
+func (p *pending) survives(err error) bool {
+	switch c := p.conn; {
+	case api.CodeOf(err) != api.CodeTopicNotAuthorized:
+		return errors.Is(err, mqtt.ErrQueueRefused) || errors.Is(err, mqtt.ErrReserved)
+	case p.id != 0: // in earlier versions, any acknowledgement says that the message is stored
+		return c.version == packet.V5
+	default: // a client that could not connect now is disconnected
+		return !c.SessionOver() && c.session.Admitted()
 	}
-	return errors.Is(err, mqtt.ErrQueueRefused) || errors.Is(err, mqtt.ErrReserved)
 }
 
 // holdID counts a message with QoS 2 against the Receive Maximum. Other messages only meet backpressure, and so do

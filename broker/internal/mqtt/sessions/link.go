@@ -311,6 +311,10 @@ func (l *link) handle(e state.Event) {
 
 // stage sends a message through an outbox, and calls done when the log has it.
 func (l *link) stage(conn uint64, c *state.Publish, done func(error)) {
+	if l.diskFull.Load() { // after its refusal, the message would stay in the queue without a reservation of memory
+		done(errNoSpace)
+		return
+	}
 	ticket, bytes := l.numbers.Add(1), int64(state.MessageBytes(c.Message))
 	c.Ticket = ticket
 	l.staged.Add(bytes)

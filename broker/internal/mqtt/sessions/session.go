@@ -244,7 +244,6 @@ func (x *session) Close(d mqtt.Disconnect) {
 	if d.Expiry != nil && x.persistent {
 		x.closing.Expiry = *d.Expiry
 	}
-	x.saveUnsentRetained()
 	x.finishClose()
 	changesTerms := d.DiscardWill && x.req.Will != nil || d.Expiry != nil
 	if x.closing != nil && changesTerms && x.service.ordered() {
@@ -262,6 +261,7 @@ func (x *session) finishClose() {
 	if appending && (!x.closing.DiscardWill || x.service.ordered()) {
 		return
 	}
+	x.saveUnsentRetained() // not earlier, because it gives up the session if it exceeds a budget
 	x.link.submit(x.conn, x.closing, nil)
 	x.link.remove(x)
 	x.closing = nil

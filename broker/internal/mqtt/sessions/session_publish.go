@@ -51,10 +51,6 @@ type publication struct {
 }
 
 func (x *session) Publish(m *mqtt.Message, packetID uint16, done func(error)) {
-	if strings.HasPrefix(m.Topic, mqtt.ControlPrefix) {
-		done(mqtt.ErrNoPlugin)
-		return
-	}
 	if mqtt.Reserved(m.Topic) {
 		done(mqtt.ErrReserved)
 		return

@@ -16,6 +16,22 @@
   reason: The replicated log must have the message before PUBREC, and subscribers read that log. The standard allows
     both.
 
+- id: refused-message-before-5
+  page: mqtt.md
+  subject: A message with QoS 1 or 2 that an ACL denies, before version 5
+  real: It is acknowledged and dropped.
+  flotilla: The connection is closed. A client that repeats the message is disconnected each time.
+  reason: An acknowledgement means that the message is stored, and these versions have no negative one.
+  untested: The servers of the comparison have no ACLs.
+  clients: scripts/conformance/mqtt, TestACLDifferences/denied_message
+
+- id: control-topics
+  page: mqtt.md
+  subject: A message to `$CONTROL/`
+  real: It goes to a plugin. Without one, it is acknowledged and dropped.
+  flotilla: It is dropped, and version 5 reports 0x87.
+  reason: There are no plugins, and the code 0x00 means that a message is stored.
+
 - id: user-without-acls
   page: mqtt.md
   subject: A user whom no ACL allows any topic
@@ -23,6 +39,7 @@
   flotilla: It cannot connect. An open connection ends at a message whose refusal cannot be reported.
   reason: A session takes replicated state, which needs a permission.
   untested: The servers of the comparison have no ACLs.
+  clients: scripts/conformance/mqtt, TestACLDifferences/user_without_acls
 
 - id: explicit-payload-format
   page: mqtt.md
@@ -52,9 +69,10 @@
   page: mqtt.md
   subject: A filter that is wider than the user's ACLs
   real: With `acl_file`, it is granted, and only the permitted messages are delivered.
-  flotilla: SUBACK refuses it.
+  flotilla: SUBACK refuses it. One ACL must [cover the whole filter](#security).
   reason: Every protocol checks the permission to read when a consumer subscribes.
   untested: The servers of the comparison have no ACLs.
+  clients: scripts/conformance/mqtt, TestACLDifferences/wide_filter
 
 - id: replaced-options
   page: mqtt.md

@@ -310,6 +310,9 @@ func (g *generator) publish(c *client) {
 		return
 	case n == 4:
 		topic = g.pick("$SYS/%n", "$share/g/t", "$CONTROL/%n")
+		if c.version == 5 { // avoids control-topics
+			topic = strings.Replace(topic, "$CONTROL", "$SYS", 1)
+		}
 	case n < 7 && c.aliases[alias]:
 		step := harness.NewStep("publish", append([]string{payload, fmt.Sprint("alias=", alias)}, words...)...)
 		step.Words = append([]string{c.name, ""}, step.Words...)

@@ -121,8 +121,15 @@ func acls(s secured) {
 	s.as("ada", "w").publish("devices/ada/out", "no will before")
 	root.receive("devices/ada/out", "no will before")
 	ada.send(forbidden).want(packet.PubAck, packet.NotAuthorized)
-	s.dialTLS(s.plain, packet.V311).connect(packet.Login{User: "ada", Password: "secret", CleanStart: true}).
-		trySubscribe("#", packet.UnspecifiedError).publish(forbidden.Topic, "dropped").ping()
+	for _, m := range []packet.Packet{forbidden, exactlyOnce(forbidden.Topic, "forged", 1)} {
+		s.dialTLS(s.plain, packet.V311).connect(packet.Login{User: "ada", Password: "secret", CleanStart: true}).
+			trySubscribe("#", packet.UnspecifiedError).send(m).wantClosed()
+	}
+	for _, payload := range []string{"first", "second"} { // a denied repetition frees its packet ID
+		ada.send(exactlyOnce("devices/ada/out", payload, 7)).want(packet.PubRec, 0)
+		root.receive("devices/ada/out", payload)
+		ada.send(exactlyOnce(forbidden.Topic, payload, 7)).want(packet.PubRec, packet.NotAuthorized)
+	}
 	ada.send(packet.Packet{Type: packet.Publish, Topic: forbidden.Topic}).ping()
 	for _, size := range []int{1, 500_000, 500_000, 1} { // also passes each way of reserving delivery memory
 		payload := strings.Repeat("x", size)
