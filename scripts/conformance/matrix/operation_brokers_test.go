@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -55,15 +56,14 @@ func move(tr *trial) {
 	tr.verify(e)
 }
 
-// olderLevel is the feature level of the last release.
-const olderLevel = 9
+var olderLevel = flag.Int("from-level", 9, "the feature level from which Upgrade begins: that of the binary in -from")
 
 func upgrade(tr *trial) {
 	from := *olderBinary
 	if from == "" {
 		from = buildAtOlderLevel(tr.t)
 	}
-	tr.states = slices.DeleteFunc(tr.states, func(st *state) bool { return st.newest })
+	tr.states = slices.DeleteFunc(tr.states, func(st *state) bool { return st.newest && *olderLevel < 10 })
 	e := tr.begin(from)
 	c := e.cluster
 	must(tr.t, c.Use(*brokerBinary))
@@ -74,7 +74,7 @@ func upgrade(tr *trial) {
 	}
 	upgradeBroker(0)
 	upgradeBroker(1)
-	c.awaitLevel(olderLevel)
+	c.awaitLevel(feature.Level(*olderLevel))
 	tr.verify(e)
 	tr.refill(e)
 	upgradeBroker(2)
@@ -85,7 +85,7 @@ func upgrade(tr *trial) {
 // withoutNewerFlags removes the flags that a release at olderLevel lacks, if the command line runs that release.
 func withoutNewerFlags(argv []string) []string {
 	older, err := filepath.Abs(*olderBinary)
-	if *olderBinary == "" || err != nil || argv[0] != older {
+	if *olderBinary == "" || *olderLevel >= 10 || err != nil || argv[0] != older {
 		return argv
 	}
 	at := slices.Index(argv, "--iceberg-addr")
@@ -114,7 +114,7 @@ func buildAtOlderLevel(t *testing.T) string {
 	if !bytes.Contains(source, []byte(levels)) {
 		t.Fatalf("%s no longer contains %q", original, levels)
 	}
-	older := fmt.Appendf(nil, "&c.Seams.Levels, feature.Range{Oldest: feature.Oldest, Newest: %d}", olderLevel)
+	older := fmt.Appendf(nil, "&c.Seams.Levels, feature.Range{Oldest: feature.Oldest, Newest: %d}", *olderLevel)
 	dir := t.TempDir()
 	changed, overlay := filepath.Join(dir, "config.go"), filepath.Join(dir, "overlay.json")
 	must(t, os.WriteFile(changed, bytes.Replace(source, []byte(levels), older, 1), 0o600))

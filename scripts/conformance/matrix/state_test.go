@@ -44,7 +44,7 @@ type state struct {
 	// A state has either check, which verifies what declare has created, or a backlog.
 	check   func(*session) error
 	backlog *backlog
-	// newest says that the state needs the newest feature level, so an upgrade cannot begin with it.
+	// newest says that the state needs feature level 10, so an upgrade from level 9 cannot begin with it.
 	newest bool
 }
 
