@@ -134,9 +134,10 @@ func invoke[T, A, R any](
 	ctx, cancel := context.WithTimeout(ctx, server.RetryTimeout)
 	defer cancel()
 	began := time.Now()
+	precedesSend := op == mq.OpOpenConnection || op == mq.OpDeclareQueue || op == mq.OpAlterBinding
 	err = server.Retry(ctx, func() error {
 		result, err = ops.Invoke(ctx, c.broker, op, f, arg)
-		if op == mq.OpDeclareQueue && err != nil && api.CodeOf(err) == api.CodeStorageFull &&
+		if precedesSend && err != nil && api.CodeOf(err) == api.CodeStorageFull &&
 			time.Since(began) >= mq.FullDiskWait {
 			return Errorf(LimitExceeded, "%v", err) // a send that has to create its queue fails like any other
 		}

@@ -46,6 +46,7 @@ type Follower struct {
 	slots    chan uint8
 	creating chan struct{} // full while a caller creates the registry
 	shares   shares
+	diskFull atomic.Bool // the last attempt to follow has failed for lack of space
 
 	// Only run changes entries, and it reads them without the lock.
 	entriesMu sync.Mutex
@@ -112,6 +113,7 @@ func (f *Follower) run() {
 	for f.ctx.Err() == nil {
 		moved, began := f.route.WatchLeaders(), time.Now()
 		err := f.follow(min(pollTimeout+silence.Total(), callTimeout))
+		f.diskFull.Store(lacksSpace(err))
 		if err == nil {
 			silence = presence.Silence{}
 			continue

@@ -105,7 +105,11 @@ func (f *Follower) create(ctx context.Context) error {
 	case s.Topic(mq.RegistryTopic) != nil:
 		return api.Errorf(api.CodeInvalidTopic, "AMQP needs the topic name %s: delete that topic", mq.RegistryTopic)
 	}
-	if err := f.cfg.Create(ctx); err != nil && api.CodeOf(err) != api.CodeTopicAlreadyExists {
+	err = f.cfg.Create(ctx)
+	if lacksSpace(err) {
+		return err
+	}
+	if err != nil && api.CodeOf(err) != api.CodeTopicAlreadyExists {
 		return api.Errorf(api.CodeCoordinatorNotAvailable, "creating %s: %w", mq.RegistryTopic, err)
 	}
 	return nil
@@ -117,9 +121,16 @@ func (f *Follower) await(ctx context.Context, reached func(*view) bool) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
+	diskChecks := time.NewTicker(mq.FullDiskWait)
+	defer diskChecks.Stop()
 	for updated := f.updated.Wait(); !reached(f.view.Load()); updated = f.updated.Wait() {
 		select {
 		case <-updated:
+		case <-diskChecks.C:
+			if f.diskFull.Load() {
+				return api.Errorf(api.CodeStorageFull, "the disk is full: broker %d cannot join the routing registry",
+					f.route.ID)
+			}
 		case <-ctx.Done():
 			return f.unavailable()
 		case <-f.ctx.Done():
@@ -128,6 +139,8 @@ func (f *Follower) await(ctx context.Context, reached func(*view) bool) error {
 	}
 	return nil
 }
+
+func lacksSpace(err error) bool { return err != nil && api.CodeOf(err) == api.CodeStorageFull }
 
 func (f *Follower) unavailable() error {
 	return api.Errorf(api.CodeCoordinatorNotAvailable, "broker %d cannot reach the routing registry: try again shortly",
@@ -181,10 +194,16 @@ func (f *Follower) leaderCall(timeout time.Duration) *route.LeaderCall {
 		AlsoRetry: route.Retriable, Lifetime: f.ctx}
 }
 
-// retry calls the leader until it answers or ctx ends.
+// retry calls the leader until it answers or ctx ends. It waits for disk space only for mq.FullDiskWait.
 func retry[Req, Resp any](ctx context.Context, f *Follower, m calls.Method[Req, Resp], req Req) (resp Resp, err error) {
+	ctx, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	began := time.Now()
 	err = f.route.Repeat(ctx, f.leaderCall(callTimeout), func() (err error) {
 		resp, err = call(ctx, f, m, req, callTimeout)
+		if lacksSpace(err) && time.Since(began) >= mq.FullDiskWait {
+			giveUp()
+		}
 		return err
 	})
 	return resp, err
