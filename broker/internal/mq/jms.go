@@ -149,16 +149,29 @@ func RequireJMS(level func(feature.Level, api.Code) (feature.Level, error)) erro
 	return err
 }
 
+// RequireSyntax returns an error unless all brokers can parse a selector, which may be nil.
+func RequireSyntax(s *selector.Selector, level func(feature.Level, api.Code) (feature.Level, error)) error {
+	if !s.Extended() {
+		return nil
+	}
+	have, err := level(feature.ExtendedSelectors, api.CodeCoordinatorNotAvailable)
+	if err == nil && have < feature.ExtendedSelectors {
+		return Refuse(PreconditionFailed, "ActiveMQ's own syntax in a selector needs feature level %d and the "+
+			"cluster has %d: upgrade all brokers first", feature.ExtendedSelectors, have)
+	}
+	return err
+}
+
 // RequireIdentifiers returns an error unless all brokers know the identifiers of a selector, which may be nil. Brokers
-// below feature.JMSScheduler take JMSDestination and JMSReplyTo for NULL, and cannot parse extended syntax.
+// below feature.JMSScheduler take JMSDestination and JMSReplyTo for NULL.
 func RequireIdentifiers(s *selector.Selector, level func(feature.Level, api.Code) (feature.Level, error)) error {
-	if !s.Uses("JMSDestination") && !s.Uses("JMSReplyTo") && !s.Extended() {
+	if !s.Uses("JMSDestination") && !s.Uses("JMSReplyTo") {
 		return nil
 	}
 	have, err := level(feature.JMSScheduler, api.CodeCoordinatorNotAvailable)
 	if err == nil && have < feature.JMSScheduler {
-		return Refuse(PreconditionFailed, "JMSDestination, JMSReplyTo and ActiveMQ's own syntax in a selector need "+
-			"feature level %d and the cluster has %d: upgrade all brokers first", feature.JMSScheduler, have)
+		return Refuse(PreconditionFailed, "JMSDestination and JMSReplyTo in a selector need feature level %d and the "+
+			"cluster has %d: upgrade all brokers first", feature.JMSScheduler, have)
 	}
 	return err
 }

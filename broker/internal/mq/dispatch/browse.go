@@ -69,6 +69,9 @@ func (d *Dispatcher) BrowseQueue(ctx context.Context, req mq.Browse) (page mq.Pa
 func (d *Dispatcher) checkSelector(text string) error {
 	s, err := mq.ParseSelector(text)
 	if err == nil {
+		err = mq.RequireSyntax(s, d.route.Level)
+	}
+	if err == nil {
 		err = mq.RequireIdentifiers(s, d.route.Level)
 	}
 	if err != nil {

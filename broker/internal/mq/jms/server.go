@@ -11,7 +11,9 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // bodyMax is the limit of package mq on a message body.
@@ -23,12 +25,13 @@ type Server struct {
 	// MaxBody is the limit on a message body, in bytes.
 	MaxBody int
 
-	now func() time.Time
+	now   func() time.Time
+	level func(feature.Level, api.Code) (feature.Level, error)
 }
 
 // NewServer returns a Server without connections.
 func NewServer(front *server.Server, h server.Host) *Server {
-	s := &Server{Server: front, MaxBody: min(cmp.Or(h.MaxMessageBytes, bodyMax), bodyMax), now: h.Now}
+	s := &Server{Server: front, MaxBody: min(cmp.Or(h.MaxMessageBytes, bodyMax), bodyMax), now: h.Now, level: h.Level}
 	if s.now == nil {
 		s.now = time.Now
 	}

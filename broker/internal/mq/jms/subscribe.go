@@ -120,10 +120,11 @@ func (c *Conn) checkSubscription(s Subscription) error {
 	if c.selectorBytes+len(s.Selector) > selectorBytesMax {
 		return Errorf(LimitExceeded, "the selectors of a connection may have %d bytes in all", selectorBytesMax)
 	}
-	if _, err := selector.Parse(s.Selector); err != nil {
+	parsed, err := selector.Parse(s.Selector)
+	if err != nil {
 		return Errorf(InvalidSelector, "%v", err)
 	}
-	return nil
+	return mq.RequireSyntax(parsed, c.server.level) // before a durable subscription is replaced
 }
 
 // joinQueue tries again if the queue is deleted meanwhile, as when the last consumer of an auto-delete queue leaves.

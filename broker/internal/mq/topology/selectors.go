@@ -46,6 +46,9 @@ func (t *Topology) checkRestriction(b mq.Binding) error {
 	if err != nil || s == nil && restrictionOf(b).noLocal == "" {
 		return err
 	}
+	if err := mq.RequireSyntax(s, t.route.Level); err != nil {
+		return err
+	}
 	return mq.RequireJMS(t.route.Level)
 }
 

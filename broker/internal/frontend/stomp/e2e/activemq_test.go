@@ -47,6 +47,26 @@ func wildcardBrowser(c cluster) {
 	p.next("browser:end")
 }
 
+func TestLevel10(t *testing.T) {
+	t.Parallel()
+	c := cluster{t, brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
+		must(t, cfg.SetOption("stomp-addr", "127.0.0.1:0"))
+		cfg.Seams.Levels = feature.Range{Oldest: feature.Oldest, Newest: feature.ExtendedSelectors - 1}
+	}})}
+	for _, to := range []string{"q", "q|browser:true", "/topic/t", "/topic/t|activemq.subscriptionName:n"} {
+		for _, text := range []string{"/* comment */ a = 1", "a + 'b' = 'ab'", "a > 1 = TRUE"} {
+			c.at(1).refused("SUBSCRIBE|id:s|selector:"+text+"|destination:"+to+"|", "feature level 11")
+		}
+		c.at(1).subscribe(to + "|selector:JMSReplyTo IS NULL")
+	}
+	// A refused selector does not replace a durable subscription.
+	const durable = "/topic/kept|activemq.subscriptionName:n"
+	c.at(1, "client-id:c").subscribe(durable).do("DISCONNECT|")
+	c.at(1).send("/topic/kept", "1")
+	c.at(1, "client-id:c").refused("SUBSCRIBE|id:s|selector:a > 1 = TRUE|destination:"+durable+"|", "feature level 11")
+	c.at(1, "client-id:c").subscribe(durable).gets("1")
+}
+
 func TestLevel9(t *testing.T) {
 	t.Parallel()
 	c := cluster{t, brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
@@ -54,7 +74,7 @@ func TestLevel9(t *testing.T) {
 		cfg.Seams.Levels = feature.Range{Oldest: feature.Oldest, Newest: feature.JMSScheduler - 1}
 	}})}
 	for _, to := range []string{"q", "q|browser:true", "/topic/t"} {
-		for _, name := range []string{"JMSDestination", "JMSReplyTo", "/* comment */ b"} {
+		for _, name := range []string{"JMSDestination", "JMSReplyTo"} {
 			c.at(1).refused("SUBSCRIBE|id:s|selector:a = 1 OR "+name+" IS NULL|destination:"+to+"|", "feature level")
 		}
 		c.at(1).subscribe(to + "|selector:a = 'JMSReplyTo'")
