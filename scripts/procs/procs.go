@@ -156,6 +156,9 @@ func (c *Cluster) Addrs() []string {
 // MetricsAddr is where broker i serves metrics and profiles, if Config.Metrics asked for that.
 func (c *Cluster) MetricsAddr(i int) string { return c.addrs[i].Metrics }
 
+// PeerAddr is where other brokers connect to broker i.
+func (c *Cluster) PeerAddr(i int) string { return c.addrs[i].Peer }
+
 // KafkaAddrs are where Kafka clients connect, of the brokers that have such a listener.
 func (c *Cluster) KafkaAddrs() []string {
 	var addrs []string

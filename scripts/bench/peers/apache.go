@@ -39,6 +39,7 @@ func java(classPath string, options []string, class string, args ...string) []st
 type apacheOptions struct {
 	synced bool          // flush every batch before it counts as stored
 	certs  *certificates // clients and replication use TLS
+	links  *links        // replication passes them; not together with certs
 }
 
 // newApache formats the nodes' directories.
@@ -70,6 +71,17 @@ func newApache(jars, dir string, o apacheOptions, log io.Writer) (*apache, error
 			conf = append(conf, "ssl.client.auth=required", "inter.broker.listener.name=SSL",
 				"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT")
 			conf = append(conf, o.certs.properties(brokerCertificate(i))...)
+		}
+		if o.links != nil {
+			replication := ports[2*servers+i]
+			link, err := o.links.to(replication)
+			if err != nil {
+				return nil, err
+			}
+			listeners += ",REPLICATION://" + replication
+			conf = append(conf, "inter.broker.listener.name=REPLICATION",
+				fmt.Sprintf("advertised.listeners=PLAINTEXT://%s,REPLICATION://%s", ports[i], link),
+				"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,REPLICATION:PLAINTEXT,CONTROLLER:PLAINTEXT")
 		}
 		conf = append(conf, listeners)
 		if o.synced {

@@ -61,7 +61,7 @@ func (r *run) singleFloor(context.Context) error {
 	var q bareQuorum
 	client, err := q.start(r.cfg.dir, int(r.cfg.load.Seconds()*rateMax)*len(value))
 	if err == nil {
-		err = r.sequentially(func() error {
+		err = r.sequentially(singleLabel, func() error {
 			_, err := client.Write(value)
 			if err == nil {
 				_, err = io.ReadFull(client, value)

@@ -36,14 +36,23 @@ type flotillaByKafka struct {
 	kafkaClient
 }
 
-func newFlotillaByKafka(binary string, flags []string, certs *certificates, profiles bool) (*flotillaByKafka, error) {
+func newFlotillaByKafka(
+	binary string, flags []string, certs *certificates, links *links, profiles bool,
+) (*flotillaByKafka, error) {
 	cfg := procs.Config{Binary: binary, Brokers: servers, Kafka: true, Metrics: profiles, Extra: flags}
-	if certs != nil {
-		cfg.Wrap = func(i int, argv []string) []string {
-			return append(argv, "--tls-dir", certs.path(brokerCertificate(i)))
+	own := make([][]string, servers) // the further flags of each broker
+	cfg.Wrap = func(i int, argv []string) []string { return append(argv, own[i]...) }
+	c, err := procs.NewCluster(cfg)
+	for i := 0; i < servers && err == nil; i++ {
+		if certs != nil {
+			own[i] = append(own[i], "--tls-dir", certs.path(brokerCertificate(i)))
+		}
+		if links != nil {
+			var link string
+			link, err = links.to(c.PeerAddr(i))
+			own[i] = append(own[i], "--advertise-peer-addr", link)
 		}
 	}
-	c, err := procs.NewCluster(cfg)
 	return &flotillaByKafka{brokers{c}, kafkaClient{certs: certs}}, err
 }
 

@@ -14,14 +14,17 @@ import (
 const (
 	keyedShards = 100
 	keyedRate   = 5000 // records per second
+	// keyedBatchBytes is the batch.size of the OpenMessaging Benchmark, and defaultBatchBytes that of the client.
+	keyedBatchBytes, defaultBatchBytes = 128 * kib, 16 * kib
 	// keyedTimes is how many times the load time a timed part lasts. An untimed load time precedes it.
 	keyedTimes = 4
 	// keyedSettle is how long servers get to remove the replicas of the keyed load before the next row starts.
 	keyedSettle = time.Second
 
-	keyedRateLabel = "keyed load at 5,000 records/s"
-	keyedFullLabel = "keyed load at full speed"
-	backlogLabel   = "backlog drained under the keyed load"
+	keyedRateLabel    = "keyed load at 5,000 records/s"
+	keyedFullLabel    = "keyed load at full speed"
+	keyedDefaultLabel = keyedFullLabel + " with batches of 16 KiB"
+	backlogLabel      = "backlog drained under the keyed load"
 )
 
 func keyedTrial() trial {
@@ -38,7 +41,7 @@ type keyedResult struct {
 	Seconds                         float64
 	Acknowledged, Consumed, Commits float64
 	RecordsPerBatch                 float64
-	Publish, EndToEnd               latencies
+	Publish, EndToEnd, Commit       latencies
 
 	serverCPU, clientCPU float64 // seconds
 }
@@ -85,7 +88,7 @@ func (o *keyedOutput) outcome() (keyedResult, error) {
 }
 
 // runKeyed runs KeyedLoad, whose comment explains rate and timed.
-func (r *run) runKeyed(ctx context.Context, topic string, rate int, timed string) (keyedResult, error) {
+func (r *run) runKeyed(ctx context.Context, topic string, rate, batchBytes int, timed string) (keyedResult, error) {
 	out := keyedOutput{cpu: func() (float64, float64, error) {
 		servers, serversErr := usageOf(r.sys.pids())
 		client, clientErr := usageOf(r.cfg.tools.pids())
@@ -93,7 +96,7 @@ func (r *run) runKeyed(ctx context.Context, topic string, rate int, timed string
 	}}
 	flushDisk()
 	_, err := r.cfg.tools.follow(ctx, out.read, "KeyedLoad", r.sys.(kafkaSystem).bootstrapServers(), topic,
-		fmt.Sprint(rate), fmt.Sprint(r.cfg.load.Milliseconds()), timed)
+		fmt.Sprint(rate), fmt.Sprint(r.cfg.load.Milliseconds()), timed, fmt.Sprint(batchBytes))
 	if err != nil {
 		return keyedResult{}, err
 	}
@@ -109,17 +112,19 @@ func (r *run) withKeyedTopic(ctx context.Context, f func(topic string) error) er
 	return errors.Join(f(topic), r.deleteTopics(ctx), sleep(ctx, keyedSettle))
 }
 
-// keyed measures at the fixed rate and then at full speed. The two share a topic, which takes seconds to create.
+// keyed measures at the fixed rate and then at full speed. The loads share a topic, which takes seconds to create.
 func (r *run) keyed(ctx context.Context) error {
 	timed := fmt.Sprint(keyedTimes * r.cfg.load.Milliseconds())
 	return r.withKeyedTopic(ctx, func(topic string) error {
-		return errors.Join(r.keyedAtRate(ctx, topic, timed), r.keyedAtFullSpeed(ctx, topic, timed))
+		return errors.Join(r.keyedAtRate(ctx, topic, timed),
+			r.keyedAtFullSpeed(ctx, keyedFullLabel, topic, keyedBatchBytes, timed),
+			r.keyedAtFullSpeed(ctx, keyedDefaultLabel, topic, defaultBatchBytes, timed))
 	})
 }
 
 func (r *run) keyedAtRate(ctx context.Context, topic, timed string) error {
 	const label = keyedRateLabel
-	k, err := r.runKeyed(ctx, topic, keyedRate, timed)
+	k, err := r.runKeyed(ctx, topic, keyedRate, keyedBatchBytes, timed)
 	if err != nil {
 		return fmt.Errorf("%s: %w", label, err)
 	}
@@ -134,9 +139,8 @@ func (r *run) keyedAtRate(ctx context.Context, topic, timed string) error {
 	return nil
 }
 
-func (r *run) keyedAtFullSpeed(ctx context.Context, topic, timed string) error {
-	const label = keyedFullLabel
-	k, err := r.runKeyed(ctx, topic, 0, timed)
+func (r *run) keyedAtFullSpeed(ctx context.Context, label, topic string, batchBytes int, timed string) error {
+	k, err := r.runKeyed(ctx, topic, 0, batchBytes, timed)
 	if err != nil {
 		return fmt.Errorf("%s: %w", label, err)
 	}
@@ -153,7 +157,8 @@ func (k keyedResult) records() float64 { return min(k.Acknowledged, k.Consumed) 
 // reportBatches reports how the clients grouped their work. A slower server gets larger batches and fewer commits.
 func (r *run) reportBatches(label string, k keyedResult) {
 	r.report.add(r.name, label+": batch size", "records", neither, k.RecordsPerBatch)
-	r.report.add(r.name, label+": offset commits", "commits/s", neither, k.Commits/k.Seconds)
+	r.report.add(r.name, label+": offset commits", "commits/s", more, k.Commits/k.Seconds)
+	r.report.add(r.name, label+": offset commit, p50", "ms", fewer, k.Commit.P50)
 }
 
 // drainBacklog has the consumers of the keyed load start cfg.stored bytes behind its producers.
@@ -163,7 +168,7 @@ func (r *run) drainBacklog(ctx context.Context) error {
 		if err := fillEvenly(ctx, r.sys.(byKafka), topic, keyedShards, r.cfg.stored/kib, storedBatch); err != nil {
 			return err
 		}
-		k, err := r.runKeyed(ctx, topic, keyedRate, "backlog")
+		k, err := r.runKeyed(ctx, topic, keyedRate, keyedBatchBytes, "backlog")
 		if err != nil {
 			return err
 		}
@@ -184,7 +189,7 @@ func (r *run) keyedFloor(context.Context) error {
 	}
 	r.percentiles(keyedRateLabel+", publish", took[len(took)/10:])
 	r.percentiles(keyedRateLabel+", end to end", took[len(took)/10:])
-	return r.produceFloor(kib, keyedFullLabel)
+	return r.produceFloor(kib, keyedFullLabel, keyedDefaultLabel)
 }
 
 // backlogFloor is the rate at which one consumer reads from a fileServer, with no producer beside it.

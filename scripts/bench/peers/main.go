@@ -50,7 +50,8 @@ type config struct {
 
 	dir    string // for temporary files
 	tools  toolHost
-	topics int // how many names newName has returned
+	links  *links // between the servers of the current part; nil: they connect directly
+	topics int    // how many names newName has returned
 }
 
 const (
@@ -186,7 +187,7 @@ func (c *config) comparisons() []*comparison {
 			make: jet("always", false)},
 	}}, {title: "Kafka's clients", needs: c.fetchKafka, candidates: []candidate{
 		{name: "Flotilla, Kafka's clients", durability: onQuorum, kafka: true, make: func(string, io.Writer) (system, error) {
-			return newFlotillaByKafka(c.binary, flags, nil, false)
+			return newFlotillaByKafka(c.binary, flags, nil, nil, false)
 		}},
 		{name: "Kafka", durability: "not synced before the acknowledgement (default)", kafka: true, make: kafka(false)},
 		{name: "Kafka, synced", durability: "fsync on all replicas that are in sync before the acknowledgement " +

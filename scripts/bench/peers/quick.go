@@ -18,7 +18,7 @@ const (
 	kafkaName = "Kafka"
 	// quickParts is what runs by default. A warm Kafka leaves no time for otherParts.
 	quickParts = "kafka"
-	otherParts = "queues,trickle,compaction,growth,tls,builds"
+	otherParts = "queues,trickle,compaction,growth,tls,distance,builds"
 )
 
 type part struct {
@@ -44,6 +44,7 @@ func (c *config) allParts() map[string]part {
 	return map[string]part{
 		"kafka":      {"Flotilla (synced) and Kafka (not synced)", all, c.besideKafka},
 		"tls":        {"With TLS for clients and replication", all, c.encrypted},
+		"distance":   {"With proxies between the servers", all, c.atDistance},
 		"queues":     {"Queues", builds, c.queuesInBatches},
 		"trickle":    {"300 partitions", own, alone(1, trickleTrial())},
 		"compaction": {"Compaction (its floor is cleanup.policy=delete)", own[:1], alone(1, c.compactionTrial())},
@@ -86,7 +87,7 @@ func (c *config) runParts(ctx context.Context) error {
 
 func (c *config) ourCandidate(name, binary string, certs *certificates) candidate {
 	return candidate{name: name, kafka: true, make: func(string, io.Writer) (system, error) {
-		return newFlotillaByKafka(binary, strings.Fields(c.brokerFlags), certs, c.pgo != "")
+		return newFlotillaByKafka(binary, strings.Fields(c.brokerFlags), certs, c.links, c.pgo+c.profiles != "")
 	}}
 }
 
@@ -171,7 +172,7 @@ func (c *config) warmAndMeasure(ctx context.Context, results *report, certs *cer
 	}
 	all := c.ourBuilds(certs)
 	kafka := candidate{name: kafkaName, kafka: true, make: func(dir string, log io.Writer) (system, error) {
-		return newApache(c.kafka, dir, apacheOptions{certs: certs}, log)
+		return newApache(c.kafka, dir, apacheOptions{certs: certs, links: c.links}, log)
 	}}
 	if c.without != "" && kafka.named(c.without) {
 		return c.withAll(ctx, all, results, func(runs []*run) error {

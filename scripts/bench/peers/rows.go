@@ -269,17 +269,19 @@ func (r *run) consume(ctx context.Context, shards int) error {
 }
 
 // oneAtATime stores one record of 100 bytes after another, each when the one before is acknowledged.
-func (r *run) oneAtATime(ctx context.Context) error {
+func (r *run) oneAtATime(ctx context.Context) error { return r.publishSingly(ctx, singleLabel) }
+
+func (r *run) publishSingly(ctx context.Context, label string) error {
 	topic, err := r.readyTopic(ctx, 1)
 	if err != nil {
 		return err
 	}
 	value := values(100)[0]
-	return r.sequentially(func() error { return r.sys.publish(ctx, topic, value) })
+	return r.sequentially(label, func() error { return r.sys.publish(ctx, topic, value) })
 }
 
 // sequentially reports the latency of calls that follow one another. The first tenth of the time does not count.
-func (r *run) sequentially(call func() error) error {
+func (r *run) sequentially(label string, call func() error) error {
 	var took []time.Duration
 	for start := time.Now(); time.Since(start) < r.cfg.load; {
 		from := time.Now()
@@ -290,7 +292,7 @@ func (r *run) sequentially(call func() error) error {
 			took = append(took, time.Since(from))
 		}
 	}
-	r.percentiles(singleLabel, took)
+	r.percentiles(label, took)
 	return nil
 }
 

@@ -140,7 +140,13 @@ class Consumers implements AutoCloseable {
                 offsets.put(partition, new OffsetAndMetadata(position.next));
             }
             if (!offsets.isEmpty()) {
-                client.commitAsync(offsets, (committed, e) -> tally.commits.addAndGet(e == null ? 1 : 0));
+                long sent = tally.now();
+                client.commitAsync(offsets, (committed, e) -> {
+                    if (e == null) {
+                        tally.commit.addIfEndsNow(sent);
+                        tally.commits.incrementAndGet();
+                    }
+                });
             }
         }
 

@@ -4,8 +4,8 @@ import java.util.function.BooleanSupplier;
 
 /**
  * Runs the keyed load on an existing topic. The arguments are the servers, the topic, the records per second (0: full
- * speed), the milliseconds before the timed part, and those of the timed part. If the last is "backlog", the consumers
- * start with the timed part, at the beginning of the topic, and the timed part lasts until they have read what the
+ * speed), the milliseconds before the timed part, those of the timed part, and batch.size. If the timed part is
+ * "backlog", the consumers start with it, at the beginning of the topic, and it lasts until they have read what the
  * topic held at first.
  *
  * <p>The program prints BEGIN and FINISH around the timed part. Once every record has arrived it prints RESULT and a
@@ -16,12 +16,18 @@ public class KeyedLoad {
     private static final long STALL_NANOS = TimeUnit.SECONDS.toNanos(60);
 
     private final Tally tally = new Tally();
+    private final int batchBytes;
+
+    private KeyedLoad(int batchBytes) {
+        this.batchBytes = batchBytes;
+    }
 
     public static void main(String[] args) {
         boolean backlog = args[4].equals("backlog");
         long timedMs = backlog ? 0 : Long.parseLong(args[4]);
         try {
-            new KeyedLoad().run(args[0], args[1], Integer.parseInt(args[2]), Long.parseLong(args[3]), timedMs, backlog);
+            var load = new KeyedLoad(Integer.parseInt(args[5]));
+            load.run(args[0], args[1], Integer.parseInt(args[2]), Long.parseLong(args[3]), timedMs, backlog);
         } catch (Exception e) {
             System.out.println("FAILED " + e + (e.getCause() == null ? "" : ": " + e.getCause()));
         }
@@ -31,7 +37,7 @@ public class KeyedLoad {
             throws Exception {
         try (var consumers = new Consumers(tally); var producers = new Producers(tally, topic)) {
             consumers.start(servers, topic, backlog);
-            producers.connect(servers);
+            producers.connect(servers, batchBytes);
             await("the group to form", consumers::balanced);
             producers.start(rate);
             Thread.sleep(leadInMs);
@@ -51,8 +57,9 @@ public class KeyedLoad {
             await("the producers to send what was due", producers::done);
             await("every record to arrive", tally::complete);
             System.out.printf("RESULT {\"seconds\":%f,\"acknowledged\":%d,\"consumed\":%d,\"commits\":%d,"
-                    + "\"recordsPerBatch\":%f,\"publish\":%s,\"endToEnd\":%s}%n", seconds, acknowledged, consumed,
-                    commits, producers.recordsPerBatch(), tally.publish.json(), tally.endToEnd.json());
+                    + "\"recordsPerBatch\":%f,\"publish\":%s,\"endToEnd\":%s,\"commit\":%s}%n", seconds, acknowledged,
+                    consumed, commits, producers.recordsPerBatch(), tally.publish.json(), tally.endToEnd.json(),
+                    tally.commit.json());
         }
     }
 

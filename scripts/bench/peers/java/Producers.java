@@ -31,9 +31,9 @@ class Producers implements AutoCloseable {
         this.topic = topic;
     }
 
-    void connect(String servers) {
+    void connect(String servers, int batchBytes) {
         Map<String, Object> config = Map.of("bootstrap.servers", servers, "acks", "all", "linger.ms", 5,
-                "batch.size", 131072);
+                "batch.size", batchBytes);
         for (int i = 0; i < COUNT; i++) {
             senders.add(new Sender(i, config));
         }

@@ -7,7 +7,7 @@ class Tally {
     final AtomicLong sent = new AtomicLong(), acknowledged = new AtomicLong(), commits = new AtomicLong();
     /** The records that were consumed: those that this load sent, and those that the topic held before. */
     final AtomicLong arrived = new AtomicLong(), backlogRead = new AtomicLong();
-    final Latencies publish = new Latencies(), endToEnd = new Latencies();
+    final Latencies publish = new Latencies(), endToEnd = new Latencies(), commit = new Latencies();
 
     private final AtomicReference<Exception> failure = new AtomicReference<>();
     private final long origin = System.nanoTime();
@@ -70,6 +70,14 @@ class Tally {
         synchronized void add(long due) {
             if (due >= timedFrom && due < timedTo) {
                 nanos.add(now() - due);
+            }
+        }
+
+        /** Counts what completes in the timed part instead. It is for commits, for which the load does not wait. */
+        synchronized void addIfEndsNow(long began) {
+            long now = now();
+            if (now >= timedFrom && now < timedTo) {
+                nanos.add(now - began);
             }
         }
 
