@@ -2,8 +2,10 @@ package broker
 
 import (
 	"context"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/batching"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/partition"
 )
@@ -19,4 +21,13 @@ func (b *Broker) appendAdmitted(ctx context.Context, h *replicas.Replica, r *par
 		return
 	}
 	b.transactions.Append(ctx, h, r, req, done)
+}
+
+// batchingPolicy returns nil if adaptive batching is turned off.
+func (b *Broker) batchingPolicy() *batching.Policy {
+	if b.cfg.NoAdaptiveBatching {
+		return nil
+	}
+	paused := func(d time.Duration) { b.metrics.BatchingPauses.Add(d.Seconds()) }
+	return &batching.Policy{Load: new(batching.CPU).Load, Paused: paused}
 }

@@ -25,6 +25,7 @@ import (
 func (b *Broker) serve(context.Context) error {
 	memory := server.NewBudget(b.cfg.Memory.RequestBytes)
 	unauthenticated := &preauth.Limiter{MaxBytes: cmp.Or(int(b.plan().Unauthenticated), preauth.BytesPerBroker)}
+	batching := b.batchingPolicy()
 	b.fronts = map[*server.Protocol]*server.Server{}
 	for _, l := range b.listeners {
 		p := l.protocol
@@ -34,7 +35,7 @@ func (b *Broker) serve(context.Context) error {
 		b.metrics.AddTask(p.Name)
 		b.fronts[p] = server.NewServer(server.Config{
 			Name: p.Name, Access: b.access(p.Name), Logins: b.loginsOfClients(), Gate: b.gate, Panics: b.panics,
-			Logger: b.log.Named(p.Name), OnRequest: b.metrics.Requests(p.Name), Plan: b.plan(),
+			Logger: b.log.Named(p.Name), OnRequest: b.metrics.Requests(p.Name), Plan: b.plan(), Batching: batching,
 			Memory: memory, Unauthenticated: unauthenticated, Proxies: b.cfg.TrustedProxies, Protect: b.protection(l),
 			ConnectTenant: b.tenantLimits.Connect, Refused: b.audit.Refused, RefusedConnection: b.audit.RefusedConnection,
 		})

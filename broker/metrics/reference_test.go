@@ -27,7 +27,7 @@ Each broker exports these metrics, and the standard Go and process metrics of th
 // namespace.
 var referenceSections = []struct{ title, pattern string }{
 	{"Topics", `topic_|zone_|follower_fetched|key_index_|partitions_auto_|schema_`},
-	{"Requests", `append_|request_|operation|connections|inflight_|quota_|audit_`},
+	{"Requests", `append_|request_|operation|connections|inflight_|quota_|batching_|audit_`},
 	{"Consumer groups", `consumergroup_|group|coordinator_`},
 	{"Queues and subscriptions", `reader_`},
 	{"Messaging", `routed_|queue_|amqp_|mqtt_|pulsar_`},

@@ -58,6 +58,8 @@ type Set struct {
 
 	// Exceeded counts uses that were more than a quota allows, by the limit's name.
 	Exceeded *prometheus.CounterVec
+	// BatchingPauses counts the seconds for which producers were asked to pause, so that their batches grow.
+	BatchingPauses prometheus.Counter
 
 	// AuditLost are events that are not in the audit log, or not in its topic.
 	AuditLost prometheus.Counter
@@ -138,6 +140,8 @@ func (s *Set) makeTraffic() {
 	for _, limit := range []string{api.ProduceRate, api.FetchRate, api.RequestTime, api.MutationRate, api.ConnectionRate} {
 		s.Exceeded.WithLabelValues(limit) // it is 0 and not missing before it happens
 	}
+	s.BatchingPauses = s.counter("batching_pause_seconds_total",
+		"Time for which producers were asked to pause and fill their batches, because the broker was short of CPU.")
 	s.AuditLost = s.counter("audit_lost_total",
 		"Audit events that could not be written to the audit log or audit topic.")
 	s.appendTime = s.histogram("append_duration_seconds",

@@ -17,7 +17,7 @@ var flagSubjects = []struct{ title, patterns string }{
 	{"Client listeners", "*-addr *-hosts *-origins *-proxies kafka-* sqs-* mqtt-* pulsar-*"},
 	{"Security", "insecure tls-* token-* audit-* secrets-* super-users bootstrap-admin session-lifetime"},
 	{"Topics, groups and transactions", "default-* auto-create-topics offsets-* min-session-timeout transaction*"},
-	{"Memory and sizes", "memory-limit *-bytes"},
+	{"Memory and sizes", "memory-limit *-bytes no-adaptive-batching"},
 	{"Disk and compaction", "disk-* scrub-* compact-*"},
 	{"Replication and failover", "no-follower-reads replace-after auto-balance-leaders rebuild-* catch-up-* " +
 		"compare-every *heartbeat append-timeout preferred-after hand-over fast-gossip shutdown-timeout"},

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/batching"
 	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
@@ -40,6 +41,8 @@ type Config struct {
 	// Memory and Unauthenticated are shared by all servers of a broker.
 	Memory          *Budget
 	Unauthenticated *preauth.Limiter
+	// Batching asks busy producers for larger batches. It may be nil.
+	Batching *batching.Policy
 	// Plan sizes the buffers of a broker that has a memory limit.
 	Plan memlimit.Plan
 	// MaxConnections bounds the open connections. More wait in the listen queue. Default 10,000.

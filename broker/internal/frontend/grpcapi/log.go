@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/batching"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/idempotent"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
@@ -26,6 +27,7 @@ type logService struct {
 	unsent   *grpcdoor.Unsent
 	recovery grpcdoor.Recovery
 	memory   *server.Budget
+	batching *batching.Policy
 	limited  bool // see server.Server.Limited
 }
 

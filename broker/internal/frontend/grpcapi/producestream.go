@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"io"
+	"time"
 
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/batching"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/server/grpcdoor"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
@@ -28,6 +30,7 @@ type produceStream struct {
 	bytes     *semaphore.Weighted
 	memory    server.Account // requests without an outcome; unread responses hold none of it
 	responses *responseQueue
+	batching  *batching.Controller
 	// aborting ends the wait for responses: when the server aborts, or after a panic, which may have lost one.
 	aborting context.Context
 	abort    context.CancelFunc
@@ -40,6 +43,7 @@ func (s *logService) ProduceStream(stream produceServer) error {
 		bytes:     semaphore.NewWeighted(int64(s.opts.StreamInflightBytes)),
 		memory:    server.Account{Budget: grpcdoor.ShareOf(stream.Context(), s.memory)},
 		responses: newResponseQueue(),
+		batching:  s.batching.NewController(),
 	}
 	p.aborting, p.abort = context.WithCancel(s.aborting)
 	defer p.abort()
@@ -146,9 +150,14 @@ func (p *produceStream) accept(ctx context.Context, req *pb.ProduceRequest) erro
 		p.slots.Release(1)
 		return cmp.Or(ctx.Err(), err)
 	}
+	var observed batching.Request
+	observed.Add(int(size))
+	p.batching.Arrived(observed)
+	arrived := time.Now()
 	respond := func(m *pb.ProduceResponse) {
 		p.memory.Release(size)
-		m.ThrottleMs = server.ThrottleMillis(p.broker.Throttled(api.UsesProduce))
+		pause := p.batching.Answered(arrived)
+		m.ThrottleMs = server.ThrottleMillis(max(pause, p.broker.Throttled(api.UsesProduce)))
 		p.responses.add(sentResponse{m, size})
 	}
 	done := p.broker.Busy()

@@ -122,7 +122,7 @@ func newServer(front *server.Server, opts Options) *Server {
 	pb.RegisterLogServer(g, &logService{
 		opts: opts, stopping: front.Stopping, aborting: front.Aborting, memory: front.Memory,
 		fetches: semaphore.NewWeighted(opts.FetchInflightBytes),
-		unsent:  s.unsent, recovery: g.Recovery, limited: front.Limited(),
+		unsent:  s.unsent, recovery: g.Recovery, limited: front.Limited(), batching: front.Batching,
 	})
 	pb.RegisterKeysServer(g, &keysService{unsent: s.unsent})
 	pb.RegisterGroupsServer(g, &groupsService{})

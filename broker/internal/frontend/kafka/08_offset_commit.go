@@ -27,12 +27,15 @@ func (c commitPlaces) fail(tp api.TopicPartition, code int16) {
 }
 
 func (s *service) offsetCommit(ctx context.Context, _ *request, req *kmsg.OffsetCommitRequest) reply {
-	ref := api.MemberRef{Group: storedGroup(req.Group), MemberID: req.MemberID, InstanceID: orEmpty(req.InstanceID),
-		Generation: req.Generation}
 	return s.commitEach(req, math.MinInt64, func(offsets []api.OffsetCommit) error {
 		s.resolveEarliest(ctx, offsets)
-		return s.broker.CommitOffsets(ctx, ref, offsets)
+		return s.broker.CommitOffsets(ctx, memberOf(req), offsets)
 	})
+}
+
+func memberOf(req *kmsg.OffsetCommitRequest) api.MemberRef {
+	return api.MemberRef{Group: storedGroup(req.Group), MemberID: req.MemberID, InstanceID: orEmpty(req.InstanceID),
+		Generation: req.Generation}
 }
 
 // Kafka stores any number as an offset. kafkajs commits these two to reset a group, and to get on when its offset is

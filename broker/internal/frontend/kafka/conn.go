@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/batching"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/wake"
@@ -28,9 +29,10 @@ import (
 // being answered. process answers them one after the other. write sends the answers to produce requests in the same
 // order.
 //
-// Only produce requests overlap: process hands their batches to the partitions, which keep the order, and goes on to
-// the next produce request. Any other request begins when all answers before it have been sent, so a connection holds
-// one large answer at most. write is idle then, and process sends that answer itself.
+// Produce requests overlap: process hands their batches to the partitions, which keep the order, and goes on to the
+// next produce request. Offset commits overlap with one another too, on a fourth goroutine (see commitQueue). Any other
+// request begins when all answers before it have been sent, so a connection holds one large answer at most. write is
+// idle then, and process sends that answer itself.
 //
 // bytes bounds the size of the requests that have no answer yet. inflight bounds the number of requests whose answers
 // have not been sent.
@@ -77,6 +79,10 @@ type conn struct {
 	// shares are the client's share sessions. They belong to process, and after its end to run.
 	shares   map[shareMember]*shareSession
 	unstored unstoredBatches
+	// overlapping is the API of the requests that may be in flight. It belongs to process.
+	overlapping int16
+	commits     commitQueue
+	batching    *batching.Controller
 
 	mu    sync.Mutex
 	about Client
@@ -94,6 +100,8 @@ type answer struct {
 	came        time.Time
 	service     *service // of the caller
 	strict      bool     // the client knows THROTTLING_QUOTA_EXCEEDED (see strictSince)
+	// batching has counted the request, or is nil.
+	batching *batching.Controller
 }
 
 // holder is a reply that holds memory. deliver calls release when the reply was sent, or will never be.
@@ -111,6 +119,7 @@ func newConn(s *Server, listener string, nc net.Conn) *conn {
 		about:    Client{Addr: nc.RemoteAddr().String(), Listener: listener, Since: time.Now()},
 		unwatch:  func() {},
 		news:     make(chan struct{}, 1),
+		batching: s.front.Batching.NewController(),
 	}
 	c.ctx, c.cancel = context.WithCancel(s.stopping)
 	c.present, c.leave = context.WithCancel(s.aborting)
@@ -444,6 +453,7 @@ func (c *conn) process() {
 	}
 	// Wait until all answers are sent: each one that is not holds a place in inflight.
 	_ = c.inflight.Acquire(context.Background(), int64(c.s.opts.MaxInflight))
+	c.commits.close()
 	c.processed.Store(true)
 	wake.Up(c.news)
 }
@@ -464,17 +474,22 @@ func (c *conn) handle(r *request) bool {
 		return false
 	}
 	if p, ok := r.msg.(*kmsg.ProduceRequest); ok {
-		_ = c.inflight.Acquire(context.Background(), 1) // write frees places, whatever becomes of the client
-		fill := c.place(r)
+		c.overlap(r.key)
+		a := c.newAnswer(r)
+		c.observeBatches(p, a)
+		fill := c.place(r, a)
 		returned := c.contain("Produce", func() { s.produce(r, p, fill) })
 		if !returned {
 			fill(nil, true)
 		}
 		return returned
 	}
-	all := int64(c.s.opts.MaxInflight)
-	_ = c.inflight.Acquire(context.Background(), all)
-	c.inflight.Release(all - 1)
+	if _, ok := r.msg.(*kmsg.OffsetCommitRequest); ok {
+		if queued := c.queueCommit(r); queued {
+			return true
+		}
+	}
+	c.awaitAnswers()
 	a := c.newAnswer(r)
 	if r.msg == nil {
 		a.reply = unknownAPIVersions()
@@ -488,6 +503,23 @@ func (c *conn) handle(r *request) bool {
 	c.release(r)
 	c.deliver([]*answer{a})
 	return !a.closing
+}
+
+// awaitAnswers waits until all earlier answers are sent, and takes a place in inflight.
+func (c *conn) awaitAnswers() {
+	all := int64(c.s.opts.MaxInflight)
+	_ = c.inflight.Acquire(context.Background(), all)
+	c.inflight.Release(all - 1)
+}
+
+// overlap takes a place in inflight for a request that may overlap with earlier ones of the same API.
+func (c *conn) overlap(key int16) {
+	if key == c.overlapping {
+		_ = c.inflight.Acquire(context.Background(), 1) // deliver frees places, whatever becomes of the client
+		return
+	}
+	c.awaitAnswers()
+	c.overlapping = key
 }
 
 func (c *conn) call(s *service, r *request) reply {
@@ -513,8 +545,7 @@ func (c *conn) newAnswer(r *request) *answer {
 
 // place takes the next place in the order of answers. It returns the function that fills the place, which must be
 // called. Only its first call counts: a panic fills the place while batches may still be in flight.
-func (c *conn) place(r *request) func(rep reply, closing bool) {
-	a := c.newAnswer(r)
+func (c *conn) place(r *request, a *answer) func(rep reply, closing bool) {
 	c.answers <- a // there is room: inflight has as many places as answers
 	return func(rep reply, closing bool) {
 		if a.filled.Swap(true) {

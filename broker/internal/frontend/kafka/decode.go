@@ -26,6 +26,7 @@ func (c *conn) admitBody(r *request, body []byte) error {
 	if err != nil {
 		return fmt.Errorf("%w: %s: %w", errMalformed, kmsg.NameForKey(r.key), err)
 	}
+	r.decoded = bytes
 	if bytes > smallDecoded && !c.known.Load() {
 		return fmt.Errorf("%w: a %s request with too many fields before the login", errMalformed, kmsg.NameForKey(r.key))
 	}

@@ -39,7 +39,9 @@ type request struct {
 	conn *conn
 	msg  kmsg.Request
 	size int // bytes received
-	came time.Time
+	// decoded is the size of msg in bytes.
+	decoded int64
+	came    time.Time
 	// charged is how many bytes the request holds of memory, which is its user's share.
 	memory  *server.Budget
 	charged int64

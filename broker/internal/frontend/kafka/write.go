@@ -77,6 +77,7 @@ func (c *conn) send(answers []*answer) error {
 		if a.reply == nil {
 			continue
 		}
+		a.askForLargerBatches()
 		a.tell()
 		own := a.encode()
 		if _, holds := a.reply.(holder); holds {

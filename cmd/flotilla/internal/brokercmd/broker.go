@@ -214,6 +214,8 @@ func (o *brokerOptions) registerPolicies(fs *pflag.FlagSet) {
 		"default replication factor for new topics; 0: 3, or the number of brokers if fewer")
 	fs.BoolVar(&c.AutoCreateTopics, "auto-create-topics", c.AutoCreateTopics,
 		"create unknown topics when Kafka clients request them")
+	fs.BoolVar(&c.NoAdaptiveBatching, "no-adaptive-batching", false,
+		"do not ask busy producers to pause for larger batches while the broker is short of CPU")
 	fs.Int32Var(&c.OffsetsPartitions, "offsets-partitions", c.OffsetsPartitions,
 		"number of partitions of the internal offsets topic, at creation")
 	fs.Int16Var(&c.OffsetsReplicationFactor, "offsets-replication-factor", c.OffsetsReplicationFactor,

@@ -1,0 +1,175 @@
+// Package batching asks busy producers for larger batches while the broker is short of processor time.
+//
+// A batch costs a broker about the same whether it has one record or dozens. A producer that spreads keys over many
+// partitions can get stuck with tiny batches. Kafka's Java client reserves batch.size bytes for each batch until it is
+// acknowledged, and sends all batches at once when its buffer is used up. So the batches in flight leave no room in
+// which others could fill. A pause ends that state: the acknowledgements free the buffer while nothing is sent.
+//
+// The broker asks for a pause with the throttle time of a response, and does not enforce it. The rules are:
+//
+//  1. The processors are busy, and the connection's requests already queue. A pause is no longer than they take.
+//  2. The connection sends many small batches, in requests that overlap. A producer that waits for each response
+//     already fills its next batch meanwhile. The brokers' own producers are of that kind.
+//  3. The connection is among the busy ones of this broker.
+//  4. Pauses are at least a second apart, because some clients log each one.
+//  5. If pauses do not make the batches grow, or lower the throughput, none follows for an ever longer time.
+package batching
+
+import (
+	"sync"
+	"time"
+)
+
+const (
+	// loadMin is the load from which the broker is short of processor time.
+	loadMin = 0.85
+	// latencyMin is the mean time from request to response from which requests count as queued.
+	latencyMin = 150 * time.Millisecond
+	// PauseMax is the longest pause.
+	PauseMax = 250 * time.Millisecond
+	// pauseEvery is the shortest time from one pause to the next.
+	pauseEvery = time.Second
+	// smallFor is how long small batches count. Without further pauses, full batches shrink again within seconds.
+	smallFor = 3 * time.Second
+
+	// A trial is the pauses whose effect is judged together. It is dropped if no pause was needed for trialGapMax.
+	trialPauses = 3
+	trialGapMax = 10 * time.Second
+	// The backoff after a failed trial doubles from backoffMin to backoffMax.
+	backoffMin, backoffMax = 4 * time.Second, 5 * time.Minute
+
+	// A connection is quiet if another has sent quietFactor times as many bytes per second within busiestFor.
+	quietFactor = 16
+	busiestFor  = 2 * time.Second
+)
+
+// Policy is what the controllers of one broker share. A nil Policy never asks for a pause.
+type Policy struct {
+	// Load is CPU.Load.
+	Load func() float64
+	// Paused is told of each pause that a producer is asked for.
+	Paused func(time.Duration)
+
+	mu        sync.Mutex // is taken after Controller.mu
+	busiest   float64    // bytes per second
+	busiestAt time.Time
+}
+
+// NewController returns the controller for one connection.
+func (p *Policy) NewController() *Controller {
+	if p == nil {
+		return nil
+	}
+	return &Controller{policy: p}
+}
+
+func (p *Policy) noteRate(now time.Time, rate float64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if rate >= p.busiest || now.Sub(p.busiestAt) > busiestFor {
+		p.busiest, p.busiestAt = rate, now
+	}
+}
+
+func (p *Policy) isQuiet(rate float64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return rate*quietFactor < p.busiest
+}
+
+// Controller decides about the pauses of one connection. It has a fixed size and no goroutine, and is safe for
+// concurrent use. A nil Controller never asks for a pause.
+type Controller struct {
+	policy *Policy
+
+	mu       sync.Mutex
+	inFlight int
+	total    traffic // since the connection began
+	// older and newer are copies of total from the ends of the last two windows. Recent traffic begins at older.
+	older, newer traffic
+	smallAt      time.Time // when recent traffic last had many small batches
+
+	// before is the recent traffic at the first of a series of pauses, and trialBegan is total at the first of a trial.
+	before, trialBegan traffic
+	pauses             int // in the current trial; 0: there is none
+	notBefore          time.Time
+	backoff            time.Duration
+}
+
+// Arrived counts a request. The caller must call Answered once for it.
+func (c *Controller) Arrived(r Request) {
+	if c == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.advance()
+	c.total.addRequest(r, c.inFlight > 0)
+	c.inFlight++
+}
+
+// Answered counts the response to a request that arrived at a time. It returns the pause to ask for, or 0.
+func (c *Controller) Answered(arrived time.Time) time.Duration {
+	if c == nil {
+		return 0
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := c.advance()
+	c.total.addResponse(now.Sub(arrived))
+	c.inFlight--
+	recent := c.total.since(c.older)
+	if recent.manySmallBatches() {
+		c.smallAt = now
+	}
+	if now.Before(c.notBefore) || !c.needsPause(now, recent) {
+		return 0
+	}
+	if continues := c.continueTrial(now, recent); !continues {
+		return 0
+	}
+	pause := min(recent.meanLatency(), PauseMax)
+	c.notBefore = now.Add(pauseEvery)
+	c.policy.Paused(pause)
+	return pause
+}
+
+// advance brings the counters to the present time, which it returns.
+func (c *Controller) advance() time.Time {
+	now := time.Now()
+	idle := now.Sub(c.total.at) > 2*window
+	c.total.at = now
+	switch {
+	case idle:
+		c.older, c.newer = c.total, c.total
+	case now.Sub(c.newer.at) >= window:
+		c.policy.noteRate(now, c.total.since(c.older).rate())
+		c.older, c.newer = c.newer, c.total
+	}
+	return now
+}
+
+// needsPause applies rules 1 to 3.
+func (c *Controller) needsPause(now time.Time, recent traffic) bool {
+	if now.Sub(c.smallAt) > smallFor || !recent.pipelined() || c.policy.isQuiet(recent.rate()) {
+		return false
+	}
+	return c.policy.Load() >= loadMin && recent.meanLatency() >= latencyMin
+}
+
+// continueTrial applies rule 5. It counts a pause, or else begins a backoff and returns false.
+func (c *Controller) continueTrial(now time.Time, recent traffic) bool {
+	switch {
+	case c.pauses == 0 || now.Sub(c.notBefore) > trialGapMax:
+		c.before, c.trialBegan, c.pauses = recent, c.total, 0
+	case c.pauses < trialPauses:
+	case c.total.since(c.trialBegan).betterThan(c.before):
+		c.trialBegan, c.pauses, c.backoff = c.total, 0, 0
+	default:
+		c.backoff = min(max(2*c.backoff, backoffMin), backoffMax)
+		c.pauses, c.notBefore = 0, now.Add(c.backoff)
+		return false
+	}
+	c.pauses++
+	return true
+}
