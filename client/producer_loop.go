@@ -86,7 +86,7 @@ func (pp *partitionProducer) step(now time.Time) (time.Duration, <-chan struct{}
 		wake.set(pp.retryAt)
 		return wake.in(), changed
 	}
-	if until := pp.p.client.pool.quiet.end(quietKey{addr: leader.Address}); now.Before(until) {
+	if until := pp.p.streams.quiet.end(quietKey{addr: leader.Address}); now.Before(until) {
 		wake.set(until)
 		return wake.in(), changed
 	}

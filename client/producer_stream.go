@@ -42,6 +42,8 @@ type streamSet struct {
 	ctx  context.Context
 	pool *pool
 	wg   *sync.WaitGroup
+	// quiet has the pauses that brokers have asked of this producer. They do not delay the client's other producers.
+	quiet quiet
 
 	mu      sync.Mutex
 	streams map[string]*produceStream
@@ -181,7 +183,7 @@ func (st *produceStream) read(stream grpc.BidiStreamingClient[pb.ProduceRequest,
 			return
 		}
 		if resp.ThrottleMs > 0 {
-			st.set.pool.quiet.keep(quietKey{addr: st.conn.addr}, time.Duration(resp.ThrottleMs)*time.Millisecond)
+			st.set.quiet.keep(quietKey{addr: st.conn.addr}, time.Duration(resp.ThrottleMs)*time.Millisecond)
 		}
 		st.mu.Lock()
 		r := st.pending[resp.CorrelationId]

@@ -14,8 +14,8 @@ import (
 // method.
 const throttleTrailer = "flotilla-throttle-ms"
 
-// quiet knows from whom nothing more is wanted for a while, as this client has used more than its quota. There is an
-// entry for each method of a broker, and one for its produce streams.
+// quiet knows from whom nothing more is wanted for a while, because of a quota or of adaptive batching. A client has an
+// entry for each method of a broker, and a producer one for each of its streams.
 type quiet struct {
 	mu    sync.Mutex
 	until map[quietKey]time.Time

@@ -172,7 +172,8 @@ func (d *desk) againFirst(log Records, p *pass, free []message) (failing []messa
 		free, failing = p.putBehind(free)
 	}
 	err = d.again(log, p, free)
-	if len(free) > 0 && !p.failingLast && !p.deal.anyRoom() {
+	redelivered := len(free) > 0 && len(p.deal.ev.Give) > 0
+	if redelivered && !p.failingLast && !p.deal.anyRoom() {
 		d.crowded = true
 	}
 	return failing, err

@@ -130,8 +130,6 @@ const (
 	// Elasticity: the settings and state of automatic partition growth and of balancing by load.
 	Elasticity Level = 9
 
-	// Levels up to 9 are released and frozen. New features take level 10 until that is released too.
-
 	// QueuePolicies: the history of a queue's TTLs, the origin of a queue, and the retention that a policy overrides.
 	QueuePolicies Level = 10
 
@@ -234,6 +232,8 @@ const (
 
 	// Tables: the iceberg.* settings, the state of tables in the catalog, and the call that converts records.
 	Tables Level = 10
+
+	// Levels up to 10 are released and frozen. New features take level 11 until that is released too.
 
 	// ResumedProducers: a producer's first batch in a partition may have any sequence number. An older leader assumes
 	// that it has 0. It would take a batch that such a one has overtaken for a duplicate, and acknowledge it unstored.

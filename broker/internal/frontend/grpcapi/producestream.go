@@ -88,6 +88,8 @@ func (p *produceStream) sendAll() error {
 		batch, open = p.responses.take(batch)
 		for _, r := range batch {
 			if failed == nil {
+				pause := p.batching.Answered(r.arrived)
+				r.msg.ThrottleMs = max(r.msg.ThrottleMs, server.ThrottleMillis(pause))
 				failed = p.stream.Send(r.msg)
 			}
 			p.bytes.Release(r.bytes)
@@ -156,9 +158,8 @@ func (p *produceStream) accept(ctx context.Context, req *pb.ProduceRequest) erro
 	arrived := time.Now()
 	respond := func(m *pb.ProduceResponse) {
 		p.memory.Release(size)
-		pause := p.batching.Answered(arrived)
-		m.ThrottleMs = server.ThrottleMillis(max(pause, p.broker.Throttled(api.UsesProduce)))
-		p.responses.add(sentResponse{m, size})
+		m.ThrottleMs = server.ThrottleMillis(p.broker.Throttled(api.UsesProduce))
+		p.responses.add(sentResponse{m, size, arrived})
 	}
 	done := p.broker.Busy()
 	a, err := p.svc.toAppend(req)

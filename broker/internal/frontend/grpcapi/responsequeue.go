@@ -2,13 +2,15 @@ package grpcapi
 
 import (
 	"sync"
+	"time"
 
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 
 type sentResponse struct {
-	msg   *pb.ProduceResponse
-	bytes int64
+	msg     *pb.ProduceResponse
+	bytes   int64
+	arrived time.Time // of the request
 }
 
 // responseQueue passes the responses of a ProduceStream to its sender, and never blocks whoever completes an append.

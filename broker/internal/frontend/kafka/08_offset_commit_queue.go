@@ -20,6 +20,8 @@ import (
 //     storing them one by one.
 //  3. No commit is answered before its offsets, or those that replace them, are on a quorum.
 //  4. If a refusal may be due to one of the merged commits, each is stored alone and gets its own outcome.
+//  5. Once an answer cannot be sent, the waiting commits are dropped. They could replace what the client has committed
+//     on a new connection.
 
 // queuedCommitMax is the size of the largest request that is queued, in bytes. It has about 800 partitions.
 const queuedCommitMax = 16 << 10
@@ -94,7 +96,7 @@ func ofOneMember(queued []queuedCommit) int {
 // storeRun stores and answers the commits of one member.
 func (c *conn) storeRun(run []queuedCommit) {
 	s := run[0].answer.service
-	if len(run) > 1 {
+	if len(run) > 1 && !c.writesEnded {
 		merged := false
 		returned := c.contain("OffsetCommit", func() { merged = s.commitMerged(run) })
 		if merged || !returned {
@@ -103,7 +105,9 @@ func (c *conn) storeRun(run []queuedCommit) {
 		}
 	}
 	for _, q := range run {
-		c.contain("OffsetCommit", func() { q.answer.reply = c.call(s, q.request) })
+		if !c.writesEnded {
+			c.contain("OffsetCommit", func() { q.answer.reply = c.call(s, q.request) })
+		}
 		c.answerCommits(q)
 	}
 }
@@ -111,7 +115,7 @@ func (c *conn) storeRun(run []queuedCommit) {
 func (c *conn) answerCommits(run ...queuedCommit) {
 	answers := make([]*answer, len(run))
 	for i, q := range run {
-		q.answer.closing = q.answer.reply == nil // after a panic
+		q.answer.closing = q.answer.reply == nil // it was dropped, or has panicked
 		c.release(q.request)
 		answers[i] = q.answer
 	}

@@ -10,7 +10,8 @@ import (
 
 func (s *service) addOffsetsToTxn(ctx context.Context, r *request, req *kmsg.AddOffsetsToTxnRequest) reply {
 	resp := req.ResponseKind().(*kmsg.AddOffsetsToTxnResponse)
-	err := s.broker.AddGroup(ctx, r.transaction(req.TransactionalID, req.ProducerID, req.ProducerEpoch), req.Group)
+	err := s.broker.AddGroup(ctx, r.transaction(req.TransactionalID, req.ProducerID, req.ProducerEpoch),
+		storedGroup(req.Group))
 	resp.ErrorCode = orOlder(codeOf(err, transaction), req.Version, 2)
 	return resp
 }

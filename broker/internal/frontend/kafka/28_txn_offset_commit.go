@@ -14,7 +14,7 @@ import (
 func (s *service) txnOffsetCommit(ctx context.Context, r *request, req *kmsg.TxnOffsetCommitRequest) reply {
 	commit := api.TransactionOffsetsRequest{
 		TransactionRef: r.transaction(req.TransactionalID, req.ProducerID, req.ProducerEpoch),
-		Member: api.MemberRef{Group: req.Group, MemberID: req.MemberID, InstanceID: orEmpty(req.InstanceID),
+		Member: api.MemberRef{Group: storedGroup(req.Group), MemberID: req.MemberID, InstanceID: orEmpty(req.InstanceID),
 			Generation: req.Generation},
 		Register: req.Version >= 5,
 	}
