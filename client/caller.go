@@ -4,11 +4,11 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
-	"io"
-	"os"
 	"strings"
 
 	"google.golang.org/grpc/credentials"
+
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 // caller says with each call who makes it.
@@ -48,14 +48,9 @@ const tokenMax = 16 << 10
 // tokenFile reads the token each time: whoever renews it just replaces the file.
 func tokenFile(path string) TokenSource {
 	return func(context.Context) (string, error) {
-		f, err := os.Open(path)
-		if err != nil {
-			return "", err
-		}
-		defer func() { _ = f.Close() }()
-		b, err := io.ReadAll(io.LimitReader(f, tokenMax+1))
+		b, err := textfile.ReadFile(path, tokenMax)
 		token := strings.TrimSpace(string(b))
-		if err == nil && (token == "" || len(b) > tokenMax || strings.ContainsAny(token, " \n")) {
+		if err == nil && (token == "" || strings.ContainsAny(token, " \n")) {
 			err = fmt.Errorf("%s does not hold one token of at most %d bytes", path, tokenMax)
 		}
 		return token, err

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
+	"github.com/flotilla-log/flotilla/proto/textfile"
 	"github.com/flotilla-log/flotilla/proto/units"
 	"github.com/flotilla-log/flotilla/proto/yamltext"
 )
@@ -167,12 +167,14 @@ func (s Settings) Password() (string, error) {
 		return "", err
 	}
 	defer func() { _ = f.Close() }()
-	b, err := io.ReadAll(io.LimitReader(f, passwordMax+1))
-	line, _, _ := strings.Cut(string(b), "\n")
-	if line = strings.TrimSuffix(line, "\r"); err == nil && (line == "" || len(line) > passwordMax) {
-		err = fmt.Errorf("the first line of %s has %d bytes: it must have 1 to %d", s.PasswordFile, len(line), passwordMax)
+	line, err := textfile.FirstLine(f, passwordMax)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", s.PasswordFile, err)
 	}
-	return line, err
+	if line == "" {
+		return "", fmt.Errorf("the first line of %s has 0 bytes: it must have 1 to %d", s.PasswordFile, passwordMax)
+	}
+	return line, nil
 }
 
 // Token reads the token in TokenFile, for clients of Kafka's protocol.

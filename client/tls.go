@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
+	"github.com/flotilla-log/flotilla/proto/textfile"
 	"github.com/flotilla-log/flotilla/proto/tlsio"
 )
 
@@ -30,7 +31,7 @@ func LoadTLS(dir string) (*tls.Config, error) {
 		return nil, fmt.Errorf("TLS directory: %w", err)
 	}
 	cfg := &tls.Config{MinVersion: tls.VersionTLS12}
-	ca, err := os.ReadFile(filepath.Join(dir, caFile))
+	ca, err := textfile.ReadFile(filepath.Join(dir, caFile), textfile.MaxBytes)
 	if err == nil {
 		cfg.RootCAs = x509.NewCertPool()
 		if !cfg.RootCAs.AppendCertsFromPEM(ca) {
@@ -39,7 +40,7 @@ func LoadTLS(dir string) (*tls.Config, error) {
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	cert, err := tls.LoadX509KeyPair(filepath.Join(dir, certFile), filepath.Join(dir, keyFile))
+	cert, err := textfile.ReadKeyPair(filepath.Join(dir, certFile), filepath.Join(dir, keyFile))
 	if err == nil {
 		cfg.Certificates = []tls.Certificate{cert}
 	} else if !errors.Is(err, fs.ErrNotExist) {

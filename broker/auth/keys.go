@@ -14,7 +14,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -22,6 +21,8 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 const (
@@ -153,12 +154,7 @@ func (k *keys) read(ctx context.Context) error {
 
 func (k *keys) load(ctx context.Context) ([]byte, error) {
 	if k.from.Scheme == "file" {
-		f, err := os.Open(k.from.Path)
-		if err != nil {
-			return nil, err
-		}
-		defer func() { _ = f.Close() }()
-		return readSmall(f)
+		return textfile.ReadFile(k.from.Path, keySetMax)
 	}
 	// Whoever asked may go away; others need the keys as well.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), keysTimeout)

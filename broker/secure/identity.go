@@ -18,7 +18,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -26,6 +25,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 // The files of a directory.
@@ -112,7 +112,7 @@ func (i *Identity) GossipKeys() [][]byte { return i.current.Load().gossip }
 func read(dir string) (*material, error) {
 	m := &material{cas: x509.NewCertPool()}
 	for _, name := range []string{CAFile, CertFile, KeyFile, GossipFile} {
-		b, err := os.ReadFile(filepath.Join(dir, name))
+		b, err := textfile.ReadFile(filepath.Join(dir, name), textfile.MaxBytes)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w: 'flotilla certs broker' generates the required files", ErrFiles, err)
 		}

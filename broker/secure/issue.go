@@ -5,7 +5,6 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/base64"
@@ -18,6 +17,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 const (
@@ -38,13 +39,13 @@ type Authority struct {
 
 // OpenAuthority reads the authority in dir, or makes one if there is none.
 func OpenAuthority(dir string) (a *Authority, made bool, err error) {
-	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, CAFile), filepath.Join(dir, caKeyFile))
+	pair, err := textfile.ReadKeyPair(filepath.Join(dir, CAFile), filepath.Join(dir, caKeyFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		if err := makeAuthority(dir); err != nil {
 			return nil, false, err
 		}
 		made = true
-		pair, err = tls.LoadX509KeyPair(filepath.Join(dir, CAFile), filepath.Join(dir, caKeyFile))
+		pair, err = textfile.ReadKeyPair(filepath.Join(dir, CAFile), filepath.Join(dir, caKeyFile))
 	}
 	if err != nil {
 		return nil, false, fmt.Errorf("%w: the certificate authority in %s: %w", ErrFiles, dir, err)
@@ -54,7 +55,7 @@ func OpenAuthority(dir string) (a *Authority, made bool, err error) {
 		return nil, false, fmt.Errorf("%w: the certificate authority in %s cannot sign",
 			ErrFiles, filepath.Join(dir, CAFile))
 	}
-	gossip, err := os.ReadFile(filepath.Join(dir, GossipFile))
+	gossip, err := textfile.ReadFile(filepath.Join(dir, GossipFile), textfile.MaxBytes)
 	if err != nil {
 		return nil, false, fmt.Errorf("%w: %w", ErrFiles, err)
 	}

@@ -2,23 +2,13 @@
 package yamltext
 
 import (
-	"os"
-
 	"go.yaml.in/yaml/v3"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
-// ReadFile reads a configuration file in any format. A file with a byte-order mark, as Windows programs write it, is
-// converted to plain UTF-8.
-func ReadFile(path string) ([]byte, error) {
-	b, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
-	b, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), b)
-	return b, err
-}
+// ReadFile reads a configuration file in any format. Package textfile says which encodings it accepts.
+func ReadFile(path string) ([]byte, error) { return textfile.ReadFile(path, textfile.MaxBytes) }
 
 // Unmarshal reads YAML with all values as they are written. Otherwise the user 007 would be the number 7.
 func Unmarshal(b []byte, values any) error {

@@ -2,10 +2,10 @@ package keyring
 
 import (
 	"fmt"
-	"io"
-	"os"
 	"slices"
 	"sync/atomic"
+
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 // File holds the keys that a file had when it was last valid. The zero value has no keys. Only one goroutine calls
@@ -21,12 +21,7 @@ type loaded struct {
 
 // Read returns the contents of a valid key file, and its keys.
 func Read(path string) ([]byte, Ring, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, Ring{}, err
-	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, fileBytesMax+1))
+	data, err := textfile.ReadFile(path, fileBytesMax)
 	if err != nil {
 		return nil, Ring{}, err
 	}

@@ -11,11 +11,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 // MaxTableBytes limits the JSON of one table.
@@ -27,9 +25,9 @@ func invalid(format string, args ...any) error {
 
 // Decode reads JSON in UTF-8, or in UTF-16 with a byte-order mark. Errors have CodeInvalidRequest.
 func Decode(text []byte, into any) error {
-	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), text)
-	if err != nil || !utf8.Valid(text) { // package json would replace the bytes, and so rename objects
-		return invalid("the JSON is not valid UTF-8: save it in that encoding")
+	text, err := textfile.Decode(text)
+	if err != nil {
+		return invalid("%v", err)
 	}
 	line := func(offset int64) int { return 1 + bytes.Count(text[:min(int(offset), len(text))], []byte("\n")) }
 	err = json.Unmarshal(text, into)

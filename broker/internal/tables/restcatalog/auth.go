@@ -3,11 +3,11 @@ package restcatalog
 import (
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
+
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 const secretBytesMax = 64 << 10
@@ -57,18 +57,13 @@ func (f tokenFile) authorize(req *http.Request, _ []byte) ([]string, error) {
 
 // readSecret leaves the path out of its errors, in case the operator has passed the secret itself.
 func readSecret(path string) (string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", fmt.Errorf("opening the file: %w", errors.Unwrap(err))
-	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, secretBytesMax+1))
+	text, err := textfile.ReadFile(path, secretBytesMax)
 	if err != nil {
 		return "", fmt.Errorf("reading the file: %w", errors.Unwrap(err))
 	}
 	secret := strings.TrimSpace(string(text))
 	printable := !strings.ContainsFunc(secret, func(r rune) bool { return r < ' ' || r > '~' })
-	if secret == "" || !printable || len(text) > secretBytesMax {
+	if secret == "" || !printable {
 		return "", errors.New("the file must have one line of printable ASCII, of at most 64 KiB")
 	}
 	return secret, nil

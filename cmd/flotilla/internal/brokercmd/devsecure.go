@@ -2,7 +2,6 @@ package brokercmd
 
 import (
 	"cmp"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/secure"
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 // devCertificates is how long certificates are valid: longer than any development cluster is used.
@@ -67,7 +67,7 @@ func secureDev(dir string, configs []broker.Config) error {
 
 // dropStaleCertificate removes a broker's certificate directory if it was issued for another advertised host.
 func dropStaleCertificate(dir, host string) error {
-	cert, err := tls.LoadX509KeyPair(filepath.Join(dir, secure.CertFile), filepath.Join(dir, secure.KeyFile))
+	cert, err := textfile.ReadKeyPair(filepath.Join(dir, secure.CertFile), filepath.Join(dir, secure.KeyFile))
 	if err == nil && host != devLoopback && cert.Leaf.VerifyHostname(host) != nil {
 		return os.RemoveAll(dir)
 	}
@@ -99,7 +99,7 @@ func writeClientSettings(root string, brokers []*broker.Broker) error {
 	both := filepath.Join(dir, "client.pem")
 	var pem []byte
 	for _, name := range []string{key, cert} {
-		b, err := os.ReadFile(name)
+		b, err := textfile.ReadFile(name, textfile.MaxBytes)
 		if err != nil {
 			return err
 		}

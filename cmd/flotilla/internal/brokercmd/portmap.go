@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"os"
 	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 const MaxPortMapBytes = 64 << 10
@@ -39,15 +39,7 @@ func awaitPortMap(ctx context.Context, path string) (map[string]string, error) {
 }
 
 func readPortMap(path string) (string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, MaxPortMapBytes+1))
-	if len(b) > MaxPortMapBytes {
-		return "", fmt.Errorf("the file is larger than %d bytes", MaxPortMapBytes)
-	}
+	b, err := textfile.ReadFile(path, MaxPortMapBytes)
 	return string(b), err
 }
 
@@ -58,7 +50,7 @@ func parsePortMap(text string) (map[string]string, error) {
 		return err == nil
 	}
 	ports := map[string]string{}
-	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
+	for i, line := range strings.Split(text, "\n") {
 		if line = strings.TrimSpace(line); line == "" || strings.Contains(line, "/udp") {
 			continue
 		}

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 // Confirming completes a command that asks before it runs. action describes it for the prompt.
@@ -44,7 +44,7 @@ func (a *App) Confirm(ctx context.Context, yes bool, what string) error {
 	}
 	fmt.Fprintf(a.Stderr, "Really %s? This cannot be undone. [y/N] ", what)
 	answer, err := readLine(ctx, a.Stdin)
-	if err != nil && answer == "" {
+	if err != nil {
 		return WithCode(ExitInterrupted, errors.New("no answer"))
 	}
 	if word := strings.ToLower(strings.TrimSpace(answer)); word != "y" && word != "yes" {
@@ -53,14 +53,14 @@ func (a *App) Confirm(ctx context.Context, yes bool, what string) error {
 	return nil
 }
 
-// readLine reads a line with its end, unless ctx ends first. Nothing interrupts a read of standard input, so its
+// readLine reads a line without its end, unless ctx ends first. Nothing interrupts a read of standard input, so its
 // goroutine is left to the end of the process then.
 func readLine(ctx context.Context, r io.Reader) (string, error) {
 	var line string
 	read := make(chan error, 1)
 	go func() {
 		var err error
-		line, err = bufio.NewReader(r).ReadString('\n')
+		line, err = textfile.FirstLine(r, passwordMax)
 		read <- err
 	}()
 	select {
@@ -76,16 +76,9 @@ const passwordMax = 4096
 
 // FirstLine reads a secret, without its line end.
 func FirstLine(ctx context.Context, r io.Reader) (string, error) {
-	line, err := readLine(ctx, io.LimitReader(r, passwordMax+1))
-	if err != nil && !errors.Is(err, io.EOF) {
-		return "", err
-	}
-	line = strings.TrimSuffix(strings.TrimSuffix(line, "\n"), "\r")
-	switch {
-	case line == "":
+	line, err := readLine(ctx, r)
+	if err == nil && line == "" {
 		return "", errors.New("it is empty")
-	case len(line) > passwordMax:
-		return "", fmt.Errorf("it has more than %d bytes", passwordMax)
 	}
-	return line, nil
+	return line, err
 }

@@ -3,14 +3,12 @@ package cli
 import (
 	"cmp"
 	"errors"
-	"io"
-	"os"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/pflag"
 
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 // MirrorSourceFlags say how brokers reach another cluster. The command reads the files and sends their contents.
@@ -66,19 +64,14 @@ func ReadPassword(path string) (string, error) {
 }
 
 func passwordIn(text string) string {
-	line, _, _ := strings.Cut(strings.TrimPrefix(text, "\uFEFF"), "\n")
+	line, _, _ := strings.Cut(text, "\n")
 	return strings.TrimSuffix(line, "\r")
 }
 
 func readMirrorFile(path string) (string, error) {
 	const maxBytes = 64 << 10
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
-	if err == nil && (len(b) == 0 || len(b) > maxBytes || !utf8.Valid(b)) {
+	b, err := textfile.ReadFile(path, maxBytes)
+	if err == nil && len(b) == 0 {
 		err = errors.New("the file must contain text of 1 byte to 64 KiB")
 	}
 	return string(b), err

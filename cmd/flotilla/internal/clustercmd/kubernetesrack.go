@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -15,6 +14,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 // maxNodeBytes bounds the API server's response. Kubernetes stores objects of up to 1.5 MiB.
@@ -69,7 +69,7 @@ func (o *rackOptions) readLabel(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	token, err := os.ReadFile(filepath.Join(o.credentials, "token"))
+	token, err := textfile.ReadFile(filepath.Join(o.credentials, "token"), textfile.MaxBytes)
 	if err != nil {
 		return "", err
 	}

@@ -2,11 +2,11 @@ package kafkacheck
 
 import (
 	"bufio"
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
 	"regexp"
 	"strings"
 
@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 // kafkaOptions reads how to log in to a Kafka from a file of properties, as Kafka's own tools take it. An empty name
@@ -51,13 +53,12 @@ func kafkaOptions(file string) ([]kgo.Opt, error) {
 
 // readProperties reads lines KEY=VALUE; a line that ends with a backslash goes on in the next one.
 func readProperties(file string) (map[string]string, error) {
-	f, err := os.Open(file)
+	text, err := textfile.ReadFile(file, textfile.MaxBytes)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }()
 	set, whole := map[string]string{}, ""
-	lines := bufio.NewScanner(f)
+	lines := bufio.NewScanner(bytes.NewReader(text))
 	for lines.Scan() {
 		line := strings.TrimSpace(lines.Text())
 		if whole == "" && (line == "" || line[0] == '#' || line[0] == '!') {
@@ -111,7 +112,7 @@ func kafkaPEM(set map[string]string, store string) ([]byte, error) {
 			kind,
 		)
 	}
-	return os.ReadFile(set["ssl."+store+".location"])
+	return textfile.ReadFile(set["ssl."+store+".location"], textfile.MaxBytes)
 }
 
 var jaasWord = regexp.MustCompile(`(username|password)\s*=\s*"((?:[^"\\]|\\.)*)"`)

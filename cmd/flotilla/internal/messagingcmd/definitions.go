@@ -15,6 +15,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 // definitionsMax is the brokers' limit on a definitions file.
@@ -106,8 +107,8 @@ func readDefinitions(a *cli.App, path string) ([]byte, error) {
 		defer f.Close()
 		in = f
 	}
-	file, err := io.ReadAll(io.LimitReader(in, definitionsMax+1))
-	if len(file) > definitionsMax {
+	file, err := textfile.Read(in, definitionsMax)
+	if errors.Is(err, textfile.ErrTooLarge) {
 		err = errors.New("the file exceeds 16 MiB: export and import one virtual host at a time")
 	}
 	return file, err

@@ -63,7 +63,7 @@ func add(ctx context.Context, a *cli.App, store cli.ProfileStore, name string, o
 			return cli.UsageErrorf("the password on standard input: %w", err)
 		}
 	}
-	if err := store.Save(name, p, strings.TrimPrefix(password, cli.ByteOrderMark), o.replace); err != nil {
+	if err := store.Save(name, p, password, o.replace); err != nil {
 		return err
 	}
 	if o.use {

@@ -9,15 +9,13 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 	"github.com/flotilla-log/flotilla/proto/schema"
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 // SchemaVersion is a flag value: a version number, or latest. It is 0 if it is not set.
@@ -88,22 +86,16 @@ func (f *schemaFile) read(a *cli.App, path string) (s client.Schema, err error) 
 
 // readSchemaText returns the same text however an editor has saved it, so that the schema gets the same ID.
 func readSchemaText(in io.Reader) (string, error) {
-	b, err := io.ReadAll(io.LimitReader(transform.NewReader(in, unicode.BOMOverride(transform.Nop)), schema.MaxBytes+1))
+	b, err := textfile.Read(in, schema.MaxBytes)
 	switch {
+	case errors.Is(err, textfile.ErrTooLarge):
+		return "", fmt.Errorf("the schema exceeds the limit of %d bytes", schema.MaxBytes)
 	case err != nil:
 		return "", err
-	case len(b) > schema.MaxBytes:
-		return "", fmt.Errorf("the schema exceeds the limit of %d bytes", schema.MaxBytes)
 	case len(bytes.TrimSpace(b)) == 0:
 		return "", errors.New("the file is empty")
 	}
-	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(b))
-	for i, line := range strings.Split(text, "\n") {
-		if !utf8.ValidString(line) || strings.ContainsRune(line, 0) {
-			return "", fmt.Errorf("line %d is not UTF-8 text: save the file as UTF-8", i+1)
-		}
-	}
-	return text, nil
+	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(b)), nil
 }
 
 // detectSchemaType refuses to guess where Avro and JSON Schema overlap, as in {"type": "string"}.

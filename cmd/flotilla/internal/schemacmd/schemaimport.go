@@ -96,7 +96,7 @@ func registrySource(a *cli.App, address string, flags *cli.MirrorSourceFlags) (*
 		return nil, cli.UsageErrorf("--source-ca and --source-cert need an https URL")
 	}
 	if files.User != "" {
-		u.User = url.UserPassword(files.User, strings.TrimPrefix(files.Password, cli.ByteOrderMark))
+		u.User = url.UserPassword(files.User, files.Password)
 	}
 	config := &tls.Config{}
 	if files.CA != "" {

@@ -5,10 +5,10 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"io"
 	"net/url"
-	"os"
 	"strings"
+
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 const credentialsBytesMax = 64 << 10
@@ -35,17 +35,9 @@ func readSecret(cfg Config) (secret, error) {
 
 // readFile returns errors without the path, in case the operator has passed the secret itself.
 func readFile(path string) (string, error) {
-	f, err := os.Open(path)
+	text, err := textfile.ReadFile(path, credentialsBytesMax)
 	if err != nil {
 		return "", errors.Unwrap(err)
-	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, credentialsBytesMax+1))
-	if err != nil {
-		return "", errors.Unwrap(err)
-	}
-	if len(text) > credentialsBytesMax {
-		return "", errors.New("the file has more than 64 KiB")
 	}
 	return strings.TrimSpace(string(text)), nil
 }

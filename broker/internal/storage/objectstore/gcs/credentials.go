@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"regexp"
@@ -17,6 +16,7 @@ import (
 	"golang.org/x/oauth2/jwt"
 
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 const (
@@ -66,14 +66,9 @@ func (s *source) read() ([]byte, error) {
 	if s.path == "" {
 		return nil, nil
 	}
-	f, err := os.Open(s.path)
+	text, err := textfile.ReadFile(s.path, credentialsBytesMax)
 	if err != nil { // without the path, in case the operator passed the secret itself
-		return nil, fmt.Errorf("opening the credentials file: %w", errors.Unwrap(err))
-	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, credentialsBytesMax+1))
-	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("reading the credentials file: %w", errors.Unwrap(err))
 	}
 	_, err = parseCredentials(text, s.auto)
 	return text, err

@@ -12,9 +12,10 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"os"
 	"sync"
 	"time"
+
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 // ErrStalled ends a request that has made no progress for Options.StallTimeout.
@@ -30,7 +31,7 @@ type Transport struct {
 func NewTransport(o Options) (*Transport, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if o.CAFile != "" {
-		pem, err := os.ReadFile(o.CAFile)
+		pem, err := textfile.ReadFile(o.CAFile, textfile.MaxBytes)
 		if err != nil {
 			return nil, err
 		}

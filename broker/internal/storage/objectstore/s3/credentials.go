@@ -3,11 +3,11 @@ package s3
 import (
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"strings"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 const credentialsBytesMax = 64 << 10
@@ -23,14 +23,9 @@ func (path credentialsFile) RetrieveWithCredContext(*credentials.CredContext) (c
 }
 
 func (path credentialsFile) Retrieve() (credentials.Value, error) {
-	f, err := os.Open(string(path))
+	text, err := textfile.ReadFile(string(path), credentialsBytesMax)
 	if err != nil { // without the path, in case the operator passed the secret itself
-		return credentials.Value{}, fmt.Errorf("opening the credentials file: %w", errors.Unwrap(err))
-	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, credentialsBytesMax+1))
-	if err != nil {
-		return credentials.Value{}, err
+		return credentials.Value{}, fmt.Errorf("reading the credentials file: %w", errors.Unwrap(err))
 	}
 	return parseCredentials(string(text))
 }

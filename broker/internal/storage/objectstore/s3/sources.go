@@ -7,13 +7,13 @@ import (
 	"encoding/xml"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/netip"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
+
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 // source is a service that issues temporary keys.
@@ -147,18 +147,13 @@ func maySendToken(endpoint string) bool {
 
 // readToken runs for each renewal, because the platform replaces the file.
 func readToken(path string) (string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, credentialsBytesMax+1))
+	text, err := textfile.ReadFile(path, credentialsBytesMax)
 	if err != nil {
 		return "", err
 	}
 	token := strings.TrimSpace(string(text))
-	if token == "" || len(text) > credentialsBytesMax {
-		return "", fmt.Errorf("the token file %s is empty or has more than 64 KiB", path)
+	if token == "" {
+		return "", fmt.Errorf("the token file %s is empty", path)
 	}
 	return token, nil
 }
