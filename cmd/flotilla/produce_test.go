@@ -84,6 +84,8 @@ func TestInput(t *testing.T) {
 		"blank lines":                   testBlankLines,
 		"not one record per line":       testShapes, "endless line": testEndlessLine, "by key": testByKey,
 		"times": testTypedTimes, "units": testTypedUnits, "configuration files": testTypedConfig,
+		"encodings": testEncodings, "CSV": testCSV, "CSV timestamps": testCSVTimestamps, "CSV types": testCSVTypes,
+		"CSV to a queue": testQueueCSV, "priorities": testSendPriority,
 	} {
 		t.Run(name, func(t *testing.T) { test(&inputTest{t, d.grpc}) })
 	}
@@ -171,7 +173,7 @@ func testWindowsInput(t *inputTest) {
 			t.Errorf("line %d of %q does not say %s", i+1, got.stdout, want)
 		}
 	}
-	got = t.produce(cli.ExitBadData, recordcmd.ProduceSummary{Topic: "windows", NextLine: 1}, "\xff\xfea\x00\r\x00\n\x00")
+	got = t.produce(cli.ExitBadData, recordcmd.ProduceSummary{Topic: "windows", NextLine: 1}, "a\x00\r\x00\n\x00")
 	t.says(got, "UTF-16", "iconv")
 }
 

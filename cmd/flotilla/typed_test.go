@@ -116,7 +116,7 @@ func testTypedConfig(t *inputTest) {
 	for name, content := range map[string]string{
 		"CONFIG.YAML": "timeout: 2d\r\noutput: json\r\n",
 		"c.Json":      cli.ByteOrderMark + `{"timeout": "2 days", "output": "json"}`,
-		"c.toml": recordcmd.UTF16LittleEnd + strings.Join(strings.Split("timeout='2d'\noutput='json'", ""),
+		"c.toml": "\xff\xfe" + strings.Join(strings.Split("timeout='2d'\noutput='json'", ""),
 			"\x00") + "\x00",
 	} {
 		file := filepath.Join(t.TempDir(), name)

@@ -6,9 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 // splitFunc takes a line of input apart into a record's key and value. A nil key is no key. The results may share
@@ -21,6 +24,7 @@ type keyOptions struct {
 	jsonField string
 	separator string
 	regex     string
+	column    string // csvSource finds this key
 }
 
 // newSplitFunc returns the function for the option that is set.
@@ -28,6 +32,7 @@ func newSplitFunc(o keyOptions) (splitFunc, error) {
 	var names []string
 	for _, f := range []struct{ name, value string }{
 		{"--key", o.fixed}, {"--key-json", o.jsonField}, {"--key-separator", o.separator}, {"--key-regex", o.regex},
+		{"--key-column", o.column},
 	} {
 		if f.value != "" {
 			names = append(names, f.name)
@@ -58,6 +63,9 @@ func splitByJSON(field string) (splitFunc, error) {
 		return nil, cli.UsageErrorf("--key-json %q: an empty field name", field)
 	}
 	return func(line []byte) ([]byte, []byte, error) {
+		if err := textfile.CheckLine(line); err != nil {
+			return nil, nil, err
+		}
 		raw := json.RawMessage(line)
 		for i, name := range path {
 			var object map[string]json.RawMessage
@@ -100,6 +108,9 @@ func scalarKey(raw json.RawMessage) ([]byte, error) {
 		if err := json.Unmarshal(raw, &s); err != nil {
 			return nil, err
 		}
+		if strings.ContainsRune(s, utf8.RuneError) && hasLoneSurrogate(raw) {
+			return nil, errors.New(`an escape from \ud800 to \udfff without its pair is not a character`)
+		}
 		return []byte(s), nil
 	case '{', '[':
 		return nil, errors.New("an object or array cannot be a key")
@@ -107,6 +118,14 @@ func scalarKey(raw json.RawMessage) ([]byte, error) {
 		return nil, errors.New("null cannot be a key")
 	}
 	return bytes.Clone(raw), nil
+}
+
+// jsonEscape matches a surrogate pair, a lone surrogate as its group, or the start of any other escape.
+var jsonEscape = regexp.MustCompile(`(?i)\\ud[89ab]..\\ud[c-f]..|(\\ud[89a-f])|\\.`)
+
+// hasLoneSurrogate finds the escapes that package json replaces with U+FFFD, which would make different keys equal.
+func hasLoneSurrogate(quoted []byte) bool {
+	return slices.ContainsFunc(jsonEscape.FindAllSubmatch(quoted, -1), func(m [][]byte) bool { return m[1] != nil })
 }
 
 func splitBySeparator(sep string) (splitFunc, error) {

@@ -6,27 +6,20 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/klauspost/compress/gzip"
 
-	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 var (
 	// errLineTooLong is what lineReader returns for a line that is too long.
 	errLineTooLong = errors.New("line is too long")
-	errUTF16       = errors.New("the input is UTF-16, and lines must be UTF-8 or raw bytes: convert it first, for " +
-		"instance with 'iconv -f UTF-16 -t UTF-8'")
+	errUTF16       = errors.New("line 1 is UTF-16 without a byte-order mark: save the file as UTF-8, or convert it with " +
+		"iconv")
 )
 
-// The marks that input may begin with. None holds a newline, so looking for them never waits for more than the first
-// line.
-const (
-	gzipMagic      = "\x1f\x8b"
-	UTF16LittleEnd = "\xff\xfe"
-	utf16BigEnd    = "\xfe\xff"
-)
+const gzipMagic = "\x1f\x8b"
 
 // lineReader splits input into lines, in bounded memory.
 type lineReader struct {
@@ -39,43 +32,28 @@ type lineReader struct {
 }
 
 // newLineReader reads lines of at most maxBytes (without their end) from r, which is decompressed first if it begins as
-// gzip does.
+// gzip does. Lines are bytes: a caller that parses one checks it with textfile.CheckLine.
 func newLineReader(r io.Reader, maxBytes int) (*lineReader, error) {
 	br := bufio.NewReaderSize(r, 64<<10)
-	start := startOf(br)
-	if start == gzipMagic {
+	r = br
+	if isGzip(br) {
 		zr, err := gzip.NewReader(br)
 		if err != nil {
 			return nil, fmt.Errorf("reading gzip: %w", err)
 		}
-		br = bufio.NewReaderSize(zr, 64<<10)
-		start = startOf(br)
+		r = zr
 	}
-	switch start {
-	case cli.ByteOrderMark:
-		_, _ = br.Discard(len(cli.ByteOrderMark)) // it is in the buffer
-	case UTF16LittleEnd, utf16BigEnd:
-		return nil, errUTF16
-	}
-	return &lineReader{r: br, max: maxBytes}, nil
+	return &lineReader{r: bufio.NewReaderSize(textfile.NewReader(r), 64<<10), max: maxBytes}, nil
 }
 
-// startOf returns with which of the known marks the input begins, if any, and leaves it unread. An error of the input
-// comes again with the next read.
-func startOf(br *bufio.Reader) string {
-	for n := 1; ; n++ {
-		head, _ := br.Peek(n)
-		possible := false
-		for _, mark := range []string{gzipMagic, cli.ByteOrderMark, UTF16LittleEnd, utf16BigEnd} {
-			if string(head) == mark {
-				return mark
-			}
-			possible = possible || strings.HasPrefix(mark, string(head))
-		}
-		if len(head) < n || !possible {
-			return ""
-		}
+// isGzip leaves the input unread, and never waits for more than the first line. An error of the input comes again with
+// the next read.
+func isGzip(br *bufio.Reader) bool {
+	head, _ := br.Peek(1)
+	if string(head) == gzipMagic[:1] {
+		head, _ = br.Peek(len(gzipMagic))
 	}
+	return string(head) == gzipMagic
 }
 
 // next returns the next line without its end, which is a newline or, as on Windows, a carriage return and a newline.
@@ -120,6 +98,8 @@ func (l *lineReader) fill() error {
 			return nil
 		case err == io.EOF:
 			return io.EOF
+		case err != nil && l.number == 0:
+			return fmt.Errorf("reading input: %w", err)
 		case err != nil:
 			return fmt.Errorf("reading input after line %d: %w", l.number, err)
 		}

@@ -2,6 +2,7 @@ package recordcmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,8 @@ import (
 
 type ProduceOptions struct {
 	file            string
+	isCSV           bool
+	csv             csvOptions
 	key             keyOptions
 	emptyAsNull     bool
 	Headers         []string
@@ -46,6 +49,11 @@ const (
 	onErrorSkip = "skip"
 )
 
+const (
+	defaultBatchBytes      = 256 << 10
+	defaultDeliveryTimeout = 2 * time.Minute
+)
+
 // rejectionsShown bounds how many rejected lines are told one by one.
 const rejectionsShown = 20
 
@@ -59,8 +67,12 @@ const produceLong = `Produce one record per line of standard input or a file. gz
 
 Records have no key without --key, --key-json, --key-separator or --key-regex. The value is the
 line without its line ending (LF or CRLF); with --key-separator, it is the text after the separator.
-A leading byte-order mark is skipped. UTF-16 and lines that end in CR only are refused. With a key
-option, blank lines that yield no key are skipped and counted.
+A leading byte-order mark is skipped, and UTF-16 with one is converted to UTF-8. Other bytes are stored
+as they are, but --csv, --key-json and subjects reject a line that is not UTF-8. Workbooks and lines that
+end in CR only are refused. With a key option, blank lines that yield no key are skipped and counted.
+
+With --csv, each row of a CSV or TSV file becomes a JSON object whose fields the header names, and
+--key-column chooses the key. Every cell is a string, unless the schema of --value-subject gives it a type.
 
 A record is acknowledged once a quorum has it on disk (topic setting flush=quorum). An invalid or
 oversized line is rejected and its number reported. By default the command stops at that line;
@@ -77,6 +89,7 @@ for a conflict. After exit code 4 the lines may be stored; --append-id makes the
 
 const produceExample = `  echo 'hello' | flotilla produce greetings
   flotilla produce flights --file flights.ndjson.gz --key-json origin --compression zstd
+  flotilla produce orders --csv --key-column city -f orders.csv
   printf 'ada:1\nbob:2\n' | flotilla produce scores --key-separator :
   flotilla produce access --file access.log --key-regex '^(\S+) '
   flotilla produce access --file access.log --from-line 120001
@@ -90,7 +103,7 @@ func ProduceCommand(a *cli.App) *cobra.Command {
 	var o ProduceOptions
 	cmd := &cobra.Command{
 		Use:     "produce TOPIC",
-		Short:   "Produce lines as records",
+		Short:   "Produce lines or CSV rows as records",
 		Long:    produceLong,
 		Example: produceExample,
 		Args:    cli.ExactArgs("TOPIC"),
@@ -98,9 +111,9 @@ func ProduceCommand(a *cli.App) *cobra.Command {
 			return RunProduce(cmd.Context(), a, args[0], o)
 		},
 	}
-	o.Batch, o.MaxLine = 256<<10, 1<<20
+	o.Batch = defaultBatchBytes
 	fs := cmd.Flags()
-	fs.StringVarP(&o.file, "file", "f", "", "read this file; empty or -: standard input")
+	fs.AddFlagSet(o.InputFlags())
 	fs.StringVar(&o.key.fixed, "key", "", "the key of every record")
 	fs.Var(&o.ifLast, "if-last-offset", "store the input only if this is its key's last offset; none: a new key")
 	fs.StringVar(&o.appendID, "append-id", "", "with --if-last-offset: a unique ID that identifies a repeated append")
@@ -110,9 +123,6 @@ func ProduceCommand(a *cli.App) *cobra.Command {
 	fs.StringVar(&o.key.regex, "key-regex", "",
 		"use the first capture group of this regular expression as the key, or the whole match if it has none")
 	o.keySchema.register(fs, "key")
-	o.valueSchema.register(fs, "value")
-	fs.BoolVar(&o.readable, "readable", false,
-		"with --key-subject or --value-subject: Avro's decimals and durations in quotes are text, never bytes")
 	fs.BoolVar(&o.emptyAsNull, "empty-as-null", false, "produce empty values as null (tombstones)")
 	fs.StringArrayVarP(&o.Headers, "header", "H", nil, "add a header NAME=VALUE to every record; may be repeated")
 	fs.Int32VarP(&o.Partition, "partition", "p", -1,
@@ -121,12 +131,9 @@ func ProduceCommand(a *cli.App) *cobra.Command {
 		"none, gzip, snappy, lz4 or zstd; auto: lz4 for batches that it makes smaller by a third")
 	fs.DurationVar(&o.Linger, "linger", client.DefaultLinger, LingerHelp)
 	fs.Var(&o.Batch, "batch-bytes", "size at which a batch is sent")
-	fs.Var(&o.MaxLine, "max-line-bytes", "reject longer lines")
-	fs.IntVar(&o.FromLine, "from-line", 1, "line number to start at, to resume an earlier run")
-	fs.StringVar(&o.OnError, "on-error", OnErrorStop, "action on a rejected line: stop or skip")
 	fs.BoolVar(&o.Idempotence, "idempotence", true,
 		"use an idempotent producer, so that retries do not create duplicates")
-	fs.DurationVar(&o.DeliveryTimeout, "delivery-timeout", 2*time.Minute,
+	fs.DurationVar(&o.DeliveryTimeout, "delivery-timeout", defaultDeliveryTimeout,
 		"delivery timeout for a record, including retries")
 	fs.BoolVar(&o.noProgress, "no-progress", false, "no progress bar, even on a terminal")
 	return cmd
@@ -254,17 +261,18 @@ func (o *ProduceOptions) validate() error {
 	case o.MaxLine < 1 || o.MaxLine > 32<<20:
 		return cli.UsageErrorf("--max-line-bytes is %d: use 1 to 32MiB", o.MaxLine)
 	case o.keySchema.subject != "" && o.key == keyOptions{}:
-		return cli.UsageErrorf("--key-subject needs --key-json, --key-separator or --key-regex")
+		return cli.UsageErrorf("--key-subject needs --key-column, --key-json, --key-separator or --key-regex")
 	case o.FromLine < 1:
 		return cli.UsageErrorf("--from-line is %d: the first line is 1", o.FromLine)
 	}
-	return o.validateCondition()
+	return cmp.Or(o.validateInput(), o.validateCondition())
 }
 
 func RunProduce(ctx context.Context, a *cli.App, topic string, o ProduceOptions) error {
 	if err := o.validate(); err != nil {
 		return err
 	}
+	o.warnAboutUnused(a.Stderr)
 	toRecord, err := o.recordMaker(topic)
 	if err != nil {
 		return err
@@ -287,19 +295,21 @@ func RunProduce(ctx context.Context, a *cli.App, topic string, o ProduceOptions)
 			return cli.WithCode(cli.ExitNotFound, fmt.Errorf("topic %s has no partition %d: it has %s", topic, o.Partition,
 				cli.Count(int(n), "partition")))
 		}
-		maxBytes, err := maxMessageBytes(ctx, c, topic)
+		settings, err := topicSettings(ctx, c, topic)
 		if err != nil {
 			return err
 		}
-		for _, part := range []encodeOptions{o.keySchema, o.valueSchema} {
-			part.readable = o.readable
-			if toRecord, err = part.wrap(ctx, c.Admin(), toRecord); err != nil {
-				return err
-			}
+		maxBytes, err := maxMessageBytes(settings)
+		if err != nil {
+			return err
+		}
+		open, err := o.opener(ctx, c.Admin(), toRecord, settings)
+		if err != nil {
+			return err
 		}
 		if o.ifLast.text != "" {
 			return produceIf(ctx, a, keysOf(c, topic, o.Partition), o,
-				func() ([]*client.Record, error) { return readAppend(in, toRecord, int(o.MaxLine), maxBytes) })
+				func() ([]*client.Record, error) { return readAppend(in, open, a.Stderr, maxBytes) })
 		}
 		p, err := c.NewProducer(o.producerOptions(compression)...)
 		if err != nil {
@@ -307,9 +317,8 @@ func RunProduce(ctx context.Context, a *cli.App, topic string, o ProduceOptions)
 		}
 		bar := a.NewProgress()
 		run := &produceRun{
-			producer: p, toRecord: limitRecords(toRecord, maxBytes, compression), skip: o.OnError == onErrorSkip,
-			stderr:  bar,
-			maxLine: int(o.MaxLine), fromLine: o.FromLine,
+			producer: p, openSource: open, skip: o.OnError == onErrorSkip, stderr: bar, fromLine: o.FromLine,
+			checkSize: func(r *client.Record) error { return checkSize(r, maxBytes, compression) },
 		}
 		err = run.run(ctx, withProgress(a, o, bar, in, size))
 		bar.Stop()
@@ -317,42 +326,63 @@ func RunProduce(ctx context.Context, a *cli.App, topic string, o ProduceOptions)
 	})
 }
 
-// maxMessageBytes asks for the largest batch that the topic takes.
-func maxMessageBytes(ctx context.Context, c *client.Client, topic string) (int, error) {
-	t, err := c.Admin().DescribeTopic(ctx, topic)
-	if err != nil {
-		return 0, err
+// opener fetches the schemas, and chooses between lines and CSV.
+func (o *ProduceOptions) opener(
+	ctx context.Context, admin *client.Admin, toRecord makeRecord, settings map[string]string,
+) (openSource, error) {
+	if o.csv.timestampColumn != "" && settings["message.timestamp.type"] == "LogAppendTime" {
+		return nil, cli.WithCode(cli.ExitRefused,
+			errors.New("--timestamp-column would have no effect: the topic has message.timestamp.type=LogAppendTime"))
 	}
+	key, err := o.keySchema.encoder(ctx, admin, o.readable || o.isCSV)
+	if err != nil {
+		return nil, err
+	}
+	value, err := o.valueSchema.encoder(ctx, admin, o.readable || o.isCSV)
+	if err != nil {
+		return nil, err
+	}
+	toRecord = value.wrap(key.wrap(toRecord))
+	if !o.isCSV {
+		return o.lineOpener(toRecord), nil
+	}
+	rows := &csvSource{options: o, toRecord: toRecord, key: key, value: value, timestamps: newTimestampParser(settings)}
+	return rows.open, nil
+}
+
+func topicSettings(ctx context.Context, c *client.Client, topic string) (map[string]string, error) {
+	t, err := c.Admin().DescribeTopic(ctx, topic)
+	settings := map[string]string{}
 	for _, s := range t.Settings {
-		if s.Key == "max.message.bytes" {
-			return strconv.Atoi(s.Value)
-		}
+		settings[s.Key] = s.Value
+	}
+	return settings, err
+}
+
+// maxMessageBytes returns the largest batch that the topic takes.
+func maxMessageBytes(settings map[string]string) (int, error) {
+	if value, ok := settings["max.message.bytes"]; ok {
+		return strconv.Atoi(value)
 	}
 	return math.MaxInt, nil
 }
 
-// limitRecords makes toRecord refuse records that are too large for the topic. So they are found before any line behind
-// them is sent. What counts is the size of a batch with this record alone, compressed as it would be sent.
-func limitRecords(toRecord makeRecord, maxBytes int, c record.Compression) makeRecord {
-	return func(line []byte) (*client.Record, error) {
-		r, err := toRecord(line)
-		if err != nil {
-			return nil, err
-		}
-		encodable := record.Record{Key: r.Key, Value: r.Value, Headers: r.Headers}
-		if record.HeaderSize+record.RecordSizeMax(encodable) <= maxBytes {
-			return r, nil
-		}
-		b := record.NewBuilder(record.BuilderOptions{Compression: c})
-		if err := b.Append(encodable); err != nil {
-			return nil, err
-		}
-		batch, err := b.Build()
-		if err == nil && len(batch) > maxBytes {
-			err = fmt.Errorf("the record needs %d bytes, and the topic allows %d (max.message.bytes)", len(batch), maxBytes)
-		}
-		return r, err
+// checkSize refuses a record that is too large for the topic. So it is found before any line behind it is sent. What
+// counts is the size of a batch with this record alone, compressed as it would be sent.
+func checkSize(r *client.Record, maxBytes int, c record.Compression) error {
+	encodable := record.Record{Key: r.Key, Value: r.Value, Headers: r.Headers}
+	if record.HeaderSize+record.RecordSizeMax(encodable) <= maxBytes {
+		return nil
 	}
+	b := record.NewBuilder(record.BuilderOptions{Compression: c})
+	if err := b.Append(encodable); err != nil {
+		return err
+	}
+	batch, err := b.Build()
+	if err == nil && len(batch) > maxBytes {
+		err = fmt.Errorf("the record needs %d bytes, and the topic allows %d (max.message.bytes)", len(batch), maxBytes)
+	}
+	return err
 }
 
 // finishProduce prints the summary, whatever happened.

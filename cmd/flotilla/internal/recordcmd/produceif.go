@@ -42,7 +42,7 @@ func (o *ProduceOptions) validateCondition() error {
 	case o.ifLast.text == "":
 		return nil
 	case o.key == keyOptions{}:
-		return cli.UsageErrorf("--if-last-offset needs --key, --key-json, --key-separator or --key-regex")
+		return cli.UsageErrorf("--if-last-offset needs --key, --key-column, --key-json, --key-separator or --key-regex")
 	case o.OnError != OnErrorStop || o.FromLine != 1:
 		return cli.UsageErrorf("--if-last-offset stores all lines or none: omit --on-error and --from-line")
 	case o.Compression != compressionAuto:
@@ -97,29 +97,29 @@ func produceIf(
 }
 
 // readAppend reads at least one record. All have the same key.
-func readAppend(in io.Reader, toRecord makeRecord, maxLine, maxBytes int) (records []*client.Record, err error) {
-	lines, err := newLineReader(in, maxLine)
+func readAppend(in io.Reader, open openSource, warnings io.Writer, maxBytes int) (records []*client.Record, err error) {
+	entries, err := open(in, warnings)
 	if err != nil {
 		return nil, err
 	}
 	batch := record.NewBuilder(record.BuilderOptions{MaxBytes: min(maxBytes, bufferBytes)})
 	for {
-		var r *client.Record
-		line, err := lines.next()
+		e, err := entries.next()
 		if err == io.EOF {
 			break
-		} else if err == nil {
-			r, err = toRecord(bytes.Clone(line))
 		}
+		r := e.record
 		switch {
-		case errors.Is(err, errBlankLine):
-			continue
 		case err != nil:
-			return nil, fmt.Errorf("line %d: %w", lines.number, err)
+			return nil, err
+		case errors.Is(e.err, errBlankLine):
+			continue
+		case e.err != nil:
+			return nil, fmt.Errorf("line %d: %w", e.line, e.err)
 		case len(records) > 0 && !bytes.Equal(r.Key, records[0].Key):
-			return nil, fmt.Errorf("line %d: --if-last-offset needs the same key in all lines", lines.number)
+			return nil, fmt.Errorf("line %d: --if-last-offset needs the same key in all lines", e.line)
 		case batch.Append(record.Record{Key: r.Key, Value: r.Value, Headers: r.Headers}) != nil:
-			return nil, fmt.Errorf("line %d: the input exceeds the topic's max.message.bytes of %d", lines.number, maxBytes)
+			return nil, fmt.Errorf("line %d: the input exceeds the topic's max.message.bytes of %d", e.line, maxBytes)
 		}
 		records = append(records, r)
 	}

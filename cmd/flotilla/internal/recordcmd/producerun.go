@@ -16,12 +16,12 @@ import (
 // produceRun feeds lines to a producer and keeps account of them. The producer calls back on goroutines of its own; mu
 // guards what they change.
 type produceRun struct {
-	producer *client.Producer
-	toRecord makeRecord
-	skip     bool // go on after a rejected line
-	stderr   io.Writer
-	maxLine  int
-	fromLine int
+	producer   *client.Producer
+	openSource openSource
+	checkSize  func(*client.Record) error
+	skip       bool // go on after a rejected line
+	stderr     io.Writer
+	fromLine   int
 
 	started time.Time
 	elapsed time.Duration
@@ -101,29 +101,22 @@ func (r *produceRun) run(ctx context.Context, in io.Reader) error {
 
 // feed reads lines until the end, a rejected line (unless they are skipped), or a failed delivery.
 func (r *produceRun) feed(ctx context.Context, in io.Reader) error {
-	lines, err := newLineReader(in, r.maxLine)
+	entries, err := r.openSource(in, r.stderr)
 	if err != nil {
 		return cli.WithCode(cli.ExitBadData, err)
 	}
 	for ctx.Err() == nil && !r.stopped.Load() {
-		line, err := lines.next()
+		e, err := entries.next()
 		if err == io.EOF {
-			return r.end(lines.number)
+			return r.end(e.line)
 		}
-		if err != nil && !errors.Is(err, errLineTooLong) {
+		if err != nil {
 			return cli.WithCode(cli.ExitBadData, err)
 		}
-		if lines.number < r.fromLine {
-			continue
+		if e.err == nil {
+			e.err = r.checkSize(e.record)
 		}
-		var rec *client.Record
-		if err == nil {
-			rec, err = r.toRecord(append([]byte(nil), line...))
-		}
-		if err == nil && lines.number == 1 && startsArray(line) {
-			cli.Printf(r.stderr, "warning: line 1: %v\n", errArray)
-		}
-		if err := r.take(ctx, lines.number, rec, err); err != nil {
+		if err := r.take(ctx, e.line, e.record, e.err); err != nil {
 			return err
 		}
 	}

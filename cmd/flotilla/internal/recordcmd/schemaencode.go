@@ -12,10 +12,13 @@ import (
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/csvrows"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/schemacmd"
 	"github.com/flotilla-log/flotilla/proto/schema"
 	"github.com/flotilla-log/flotilla/proto/schema/schemaid"
 	"github.com/flotilla-log/flotilla/proto/schema/subjectname"
+	"github.com/flotilla-log/flotilla/proto/schema/typed"
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 // encodeOptions choose the schema with which produce encodes one part of each record.
@@ -23,7 +26,6 @@ type encodeOptions struct {
 	part             string // key or value
 	subject, message string
 	version          int32
-	readable         bool
 }
 
 func (o *encodeOptions) register(fs *pflag.FlagSet, part string) {
@@ -44,17 +46,19 @@ func parseResolved(s client.ResolvedSchema, err error) (*schema.Schema, error) {
 	return schema.Parse(schema.Type(s.Type), s.Text, imports)
 }
 
-// wrap makes toRecord encode the part, if a subject is set. Null stays null.
-func (o *encodeOptions) wrap(ctx context.Context, admin *client.Admin, toRecord makeRecord) (makeRecord, error) {
-	if o.subject == "" {
-		if o.message != "" || o.version > 0 {
-			return nil, cli.UsageErrorf("--%[1]s-version and --%[1]s-message need --%[1]s-subject", o.part)
-		}
-		return toRecord, nil
-	}
-	encode, err := o.encoder(ctx, admin)
-	if err != nil {
-		return nil, err
+// partEncoder encodes the keys or the values. It is nil for a part without a subject.
+type partEncoder struct {
+	part     string
+	schema   *schema.Schema
+	indexes  []int
+	prefix   []byte
+	fromJSON func(text []byte, indexes []int) ([]byte, error)
+}
+
+// wrap makes toRecord encode the part. Null stays null.
+func (e *partEncoder) wrap(toRecord makeRecord) makeRecord {
+	if e == nil {
+		return toRecord
 	}
 	return func(line []byte) (*client.Record, error) {
 		r, err := toRecord(line)
@@ -62,16 +66,22 @@ func (o *encodeOptions) wrap(ctx context.Context, admin *client.Admin, toRecord 
 		case err != nil:
 		case r.Value != nil && len(bytes.TrimSpace(line)) == 0:
 			err = errBlankLine
-		case o.part == "key" && r.Key != nil:
-			r.Key, err = encodeKey(encode, r.Key)
-		case o.part == "value" && r.Value != nil:
-			r.Value, err = encode(r.Value)
+		case e.part == "key" && r.Key != nil:
+			r.Key, err = encodeKey(e.encode, r.Key)
+		case e.part == "value" && r.Value != nil:
+			r.Value, err = e.encode(r.Value)
 		}
 		return r, err
-	}, nil
+	}
 }
 
-func (o *encodeOptions) encoder(ctx context.Context, admin *client.Admin) (func([]byte) ([]byte, error), error) {
+func (o *encodeOptions) encoder(ctx context.Context, admin *client.Admin, readable bool) (*partEncoder, error) {
+	if o.subject == "" {
+		if o.message != "" || o.version > 0 {
+			return nil, cli.UsageErrorf("--%[1]s-version and --%[1]s-message need --%[1]s-subject", o.part)
+		}
+		return nil, nil
+	}
 	v, err := admin.SchemaVersion(ctx, o.subject, o.version, false)
 	if err != nil {
 		return nil, err
@@ -86,16 +96,29 @@ func (o *encodeOptions) encoder(ctx context.Context, admin *client.Admin) (func(
 	}
 	prefix := schemaid.Append(nil, schemaid.ID{Number: v.ID}, indexes)
 	fromJSON := s.FromMixedJSON
-	if o.readable {
+	if readable {
 		fromJSON = s.FromReadableJSON
 	}
-	return func(text []byte) ([]byte, error) {
-		payload, err := fromJSON(text, indexes)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", o.part, err)
-		}
-		return slices.Concat(prefix, payload), nil
-	}, nil
+	return &partEncoder{part: o.part, schema: s, indexes: indexes, prefix: prefix, fromJSON: fromJSON}, nil
+}
+
+func (e *partEncoder) encode(text []byte) ([]byte, error) {
+	if err := textfile.CheckLine(text); err != nil {
+		return nil, fmt.Errorf("%s: %w", e.part, err)
+	}
+	payload, err := e.fromJSON(text, e.indexes)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", e.part, err)
+	}
+	return slices.Concat(e.prefix, payload), nil
+}
+
+// shape describes a field, or the whole part if field is empty.
+func (e *partEncoder) shape(field string) (typed.Shape, error) {
+	if e == nil {
+		return csvrows.Untyped, nil
+	}
+	return e.schema.Shape(field, e.indexes)
 }
 
 // encodeKey also accepts a string without quotes, which is what the key options extract.

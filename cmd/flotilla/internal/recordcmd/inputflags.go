@@ -1,0 +1,95 @@
+package recordcmd
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spf13/pflag"
+
+	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+)
+
+// csvOptions are the flags that need --csv, except for --key-column.
+type csvOptions struct {
+	delimiter, decimalMark, timestampColumn string
+	headerLine                              int
+}
+
+// InputFlags returns the flags that produce and queue send share, and sets their defaults in o.
+func (o *ProduceOptions) InputFlags() *pflag.FlagSet {
+	fs := pflag.NewFlagSet("input", pflag.ContinueOnError)
+	o.MaxLine = 1 << 20
+	fs.StringVarP(&o.file, "file", "f", "", "read this file; empty or -: standard input")
+	fs.Var(&o.MaxLine, "max-line-bytes", "reject longer lines and CSV rows")
+	fs.IntVar(&o.FromLine, "from-line", 1, "line number to start at, to resume an earlier run")
+	fs.StringVar(&o.OnError, "on-error", OnErrorStop, "action on a rejected line: stop or skip")
+	fs.BoolVar(&o.isCSV, "csv", false, "read CSV or TSV with a header, and store each row as a JSON object")
+	fs.StringVar(&o.key.column, "key-column", "", "with --csv: the column that has the key")
+	fs.StringVar(&o.csv.timestampColumn, "timestamp-column", "",
+		"with --csv: the column that has the timestamp, in ISO 8601 (UTC without a zone) or Unix milliseconds")
+	fs.StringVar(&o.csv.delimiter, "delimiter", "", "with --csv: the character between columns, or tab; empty: detect it")
+	fs.IntVar(&o.csv.headerLine, "header-line", 0,
+		"with --csv: the line of the header, if a title is above it; 0: the first that is not empty")
+	fs.StringVar(&o.csv.decimalMark, "decimal-mark", "", "with --csv and a subject: the decimal mark, '.' or ','")
+	o.valueSchema.register(fs, "value")
+	fs.BoolVar(&o.readable, "readable", false,
+		"with a subject: Avro's decimals and durations in quotes are text, never bytes")
+	return fs
+}
+
+// SetKey gives all records one key, unless it is empty.
+func (o *ProduceOptions) SetKey(key string) { o.key.fixed = key }
+
+func (o *ProduceOptions) validateInput() error {
+	hasSubject := o.keySchema.subject != "" || o.valueSchema.subject != ""
+	switch {
+	case !o.isCSV && (o.csv != csvOptions{} || o.key.column != ""):
+		return cli.UsageErrorf("--key-column, --timestamp-column, --delimiter, --header-line and --decimal-mark need --csv")
+	case !o.isCSV:
+		return nil
+	case o.key.jsonField != "" || o.key.separator != "" || o.key.regex != "":
+		return cli.UsageErrorf("with --csv, choose the key with --key-column or --key")
+	case o.emptyAsNull:
+		return cli.UsageErrorf("--empty-as-null cannot be combined with --csv: the value of a row is never empty")
+	case o.csv.headerLine < 0:
+		return cli.UsageErrorf("--header-line is %d: the first line is 1", o.csv.headerLine)
+	case o.csv.decimalMark != "" && o.csv.decimalMark != "." && o.csv.decimalMark != ",":
+		return cli.UsageErrorf("--decimal-mark %q: use '.' or ','", o.csv.decimalMark)
+	case o.csv.decimalMark != "" && !hasSubject:
+		return cli.UsageErrorf("--decimal-mark needs --value-subject: without a schema, every cell stays text")
+	}
+	_, err := parseDelimiter(o.csv.delimiter)
+	return err
+}
+
+// warnAboutUnused does not refuse these flags, because a configuration file may set them for all runs.
+func (o *ProduceOptions) warnAboutUnused(w io.Writer) {
+	if o.readable && o.keySchema.subject == "" && o.valueSchema.subject == "" {
+		fmt.Fprintln(w, "warning: --readable has no effect without a subject")
+	}
+	batchingSet := o.Linger != client.DefaultLinger || o.Batch != defaultBatchBytes
+	deliverySet := !o.Idempotence || o.DeliveryTimeout != defaultDeliveryTimeout
+	if o.ifLast.text != "" && (batchingSet || deliverySet) {
+		fmt.Fprintln(w, "warning: --if-last-offset sends one request within --timeout, so --linger, --batch-bytes, "+
+			"--idempotence and --delivery-timeout have no effect")
+	}
+}
+
+// parseDelimiter returns 0 for the empty string.
+func parseDelimiter(flag string) (rune, error) {
+	if flag == "" {
+		return 0, nil
+	}
+	if strings.EqualFold(flag, "tab") {
+		return '\t', nil
+	}
+	text, err := unescape(flag)
+	c, size := utf8.DecodeRuneInString(text)
+	if err != nil || size != len(text) || strings.ContainsRune("\x00\r\n\"\ufffd", c) {
+		return 0, cli.UsageErrorf("--delimiter %q: use tab, or one character other than a quote or a line break", flag)
+	}
+	return c, nil
+}
