@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
 // Access is an operation on a destination. Every path by which a message enters or leaves a destination states the
@@ -152,7 +153,7 @@ func Behind(op api.Operation, topic string) (_ Access, ok bool) {
 	if op != api.OpRead || !strings.HasPrefix(topic, consumerPrefix) {
 		return a, false
 	}
-	queue, whole := nameInTopic(topic)
+	queue, whole := topicname.UnescapeQueue(topic)
 	pattern, ok := VirtualTopic(queue)
 	if !whole { // the missing part could name any virtual topic
 		a.Name.Name = pattern[:strings.LastIndex(pattern, ".")+1] + AnyKey

@@ -1,14 +1,13 @@
 package admin
 
 import (
-	"fmt"
-	"net/url"
 	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
 // Short topic names belong to this tenant and namespace.
@@ -22,11 +21,6 @@ const (
 	schemeNegation  = "non-"
 	partitionSuffix = "-partition-"
 	nameBytesMax    = 512
-
-	// These are part of stored topic names. No escaped tenant is a bare escapeMark.
-	longPrefix          = "pulsar."
-	escapeMark          = "_x"
-	nonPersistentPrefix = longPrefix + escapeMark + "."
 )
 
 var entityName = regexp.MustCompile(`^[-=:.\w]{1,100}$`)
@@ -82,58 +76,14 @@ func (n Name) At(partition int32) Name {
 
 // stored returns the name that other protocols use for the whole topic. Different topics have different names.
 func (n Name) stored() string {
-	long := escape(n.Tenant, true) + "." + escape(n.Namespace, true) + "." + escape(n.Local, false)
-	switch {
-	case n.NonPersistent:
-		return nonPersistentPrefix + long
-	case n.Tenant == Public && n.Namespace == DefaultNamespace && plain(n.Local):
-		return n.Local
-	}
-	return longPrefix + long
-}
-
-func plain(local string) bool {
-	return !strings.ContainsFunc(local, func(r rune) bool { return !legal(r) }) && strings.Trim(local, ".") != "" &&
-		!strings.HasPrefix(local, longPrefix) && !strings.HasPrefix(local, "__")
+	return topicname.Pulsar{Tenant: n.Tenant, Namespace: n.Namespace, Local: n.Local,
+		NonPersistent: n.NonPersistent}.Topic()
 }
 
 // nameOf is the inverse of Name.stored. It returns false for a topic that Pulsar's clients cannot name.
 func nameOf(topic string) (Name, bool) {
-	n := Name{Tenant: Public, Namespace: DefaultNamespace, Local: topic, Partition: -1}
-	if plain(topic) {
-		return n, true
-	}
-	long, nonPersistent := strings.CutPrefix(topic, nonPersistentPrefix)
-	if !nonPersistent {
-		long = strings.TrimPrefix(topic, longPrefix)
-	}
-	parts := strings.SplitN(long, ".", 3)
-	if len(parts) != 3 {
-		return Name{}, false
-	}
-	n = Name{unescape(parts[0]), unescape(parts[1]), unescape(parts[2]), -1, nonPersistent}
-	return n, n.Local != "" && n.stored() == topic
-}
-
-func unescape(text string) string {
-	text, _ = url.PathUnescape(strings.ReplaceAll(text, escapeMark, "%"))
-	return text
-}
-
-func legal(r rune) bool {
-	return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '.' || r == '_' || r == '-'
-}
-
-func escape(text string, dots bool) string {
-	var out []byte
-	for i, c := range []byte(text) {
-		if !legal(rune(c)) || dots && c == '.' || strings.HasPrefix(text[i:], escapeMark) {
-			out = fmt.Appendf(out, "%s%02X", escapeMark, c)
-		} else {
-			out = append(out, c)
-		}
-	}
-	return string(out)
+	n, ok := topicname.PulsarOf(topic)
+	return Name{n.Tenant, n.Namespace, n.Local, -1, n.NonPersistent}, ok
 }
 
 func checkEntity(kind, name string) error {
