@@ -17,6 +17,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/schemas/schemasmodule"
 	"github.com/flotilla-log/flotilla/broker/internal/streams/streamsmodule"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/tablesmodule"
+	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/partition"
 )
 
@@ -50,6 +51,7 @@ func (b *Broker) openModules(context.Context) error {
 		Now: b.cfg.Seams.Now, Believed: b.believedNow, Reachable: b.answers, RunWhenReady: b.runWhenReady,
 		AllowsWill: b.allowsWill, RoutesWill: b.routesWill, Guarded: b.guarded, AlterGroup: b.AlterGroup,
 		Authority: b.authority, Presence: detector.Of, Reach: detector.Reach,
+		PushPaused: func(s *metadata.State, name, topic string) string { return b.admin.PushPaused(s, name, topic) },
 	}
 	b.modules.Open(b.moduleHost)
 	b.closers = append(b.closers, b.modules.Close)

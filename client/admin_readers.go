@@ -37,6 +37,7 @@ type Reader struct {
 	Clients int64
 	// DeadLetterTopic is the topic to which the settings of a queue or subscription send its dead letters, if any.
 	DeadLetterTopic string
+	Stop            DeliveryStop
 }
 
 // ReaderList has the readers of a topic, sorted by kind and name.
@@ -66,7 +67,7 @@ func (a *Admin) ListReaders(ctx context.Context, topic, name string) (ReaderList
 		list.Readers = append(list.Readers, Reader{ReaderRef: ReaderRef{topic, x.Kind, x.Name}, Protocol: x.Protocol,
 			Durable: x.Durable, Paused: x.Paused, Backlog: orUnknown(x.Backlog), InFlight: orUnknown(x.InFlight),
 			OldestAge: time.Duration(orUnknown(x.OldestAgeMs)) * time.Millisecond, Clients: orUnknown(x.Clients),
-			DeadLetterTopic: x.DeadLetterTopic})
+			DeadLetterTopic: x.DeadLetterTopic, Stop: stopOf(x)})
 	}
 	for _, u := range r.GetUnavailable() {
 		list.Unavailable = append(list.Unavailable, UnavailableReaders{u.Kinds, u.Reason})
@@ -79,6 +80,7 @@ type FoundReader struct {
 	ReaderRef
 	// Backlog is an upper bound, or negative if it is unknown.
 	Backlog int64
+	Stop    DeliveryStop
 }
 
 // FoundReaders has readers of several topics, beginning with the largest backlog.
@@ -99,7 +101,8 @@ func (a *Admin) FindReaders(ctx context.Context, text, kind string) (FoundReader
 		})
 	found := FoundReaders{Omitted: r.GetOmitted(), IncompleteTopics: int(r.GetIncompleteTopics())}
 	for _, x := range r.GetReaders() {
-		found.Readers = append(found.Readers, FoundReader{ReaderRef{x.Topic, x.Kind, x.Name}, orUnknown(x.Backlog)})
+		found.Readers = append(found.Readers,
+			FoundReader{ReaderRef{x.Topic, x.Kind, x.Name}, orUnknown(x.Backlog), stopOf(x)})
 	}
 	return found, err
 }

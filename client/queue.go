@@ -241,6 +241,19 @@ func (q *Queue) Alter(ctx context.Context, set map[string]string, unset ...strin
 	})
 }
 
+// Subscribe is Alter for a subscription, and also makes it begin with the queue's oldest message unless it has begun
+// already. From then on it is listed and retains messages. If it cannot begin now, for example because the caller may
+// not read the queue, notBegun says why, and it begins with its first receive.
+func (q *Queue) Subscribe(ctx context.Context, set map[string]string, unset ...string) (notBegun string, err error) {
+	req := &pb.AlterSubscriptionRequest{Subscription: q.ref.Subscription, Set: set, Unset: unset, BeginIn: q.ref.Queue}
+	err = q.client.callAny(ctx, "AlterSubscription", func(ctx context.Context, cn *conn) error {
+		resp, err := cn.queues.AlterSubscription(ctx, req)
+		notBegun = resp.GetNotBegun()
+		return err
+	})
+	return notBegun, err
+}
+
 // SubscriptionQueueSpec describes a subscription that is a queue.
 type SubscriptionQueueSpec struct {
 	// Latest makes a new subscription begin at the end of its topic, instead of with the oldest record.

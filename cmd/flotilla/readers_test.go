@@ -27,7 +27,7 @@ func TestReaderCommands(t *testing.T) {
 		{cli.ExitOK, "routing preview --topic jobs --key a", "- jobs 0 -"},
 		{cli.ExitUsage, "routing preview --topic jobs --mqtt-topic a", "exactly one of"},
 		{cli.ExitOK, "topic pause-reader jobs billing", "paused the subscription billing of topic jobs"},
-		{cli.ExitOK, "topic readers jobs", "0 - yes"},
+		{cli.ExitOK, "topic readers jobs", "0 - paused"},
 		{cli.ExitOK, "topic readers jobs jobs -o json", `"clients":null`},
 		{cli.ExitOK, "topic resume-reader jobs billing", "resumed"},
 		{cli.ExitRefused, "group reset-offsets billing --topics jobs --to latest", "topic reset-reader jobs billing"},

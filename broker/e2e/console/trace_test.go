@@ -42,7 +42,7 @@ func testRecordPage(s suite) {
 	s.must(ch.Publish("", "trace-jobs", false, false, amqp.Publishing{Body: []byte("confidential")}))
 
 	root.shows(held, "in flight", "Held by <b><b>evil</b></b> as user broker-1", "/connection?address=127.0.0.1",
-		"trace-audit", "waiting", "confidential", "flotilla trace trace-jobs 0@0")
+		"trace-audit", ">ready<", "confidential", "flotilla trace trace-jobs 0@0")
 	root.shows("/queue?name=trace-jobs", "held by consumer <b>evil</b> of user broker-1 for ",
 		"/connection?address=127.0.0.1", held, "!holds the lock")
 	root.shows("/records?topic=trace-jobs", held)

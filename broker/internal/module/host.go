@@ -60,6 +60,8 @@ type Host struct {
 	Authority func() ops.Authority
 	// Guarded reports whether the broker applies ACLs.
 	Guarded func() bool
+	// PushPaused returns the reason why a subscription must not be pushed, or "" if there is none.
+	PushPaused func(s *metadata.State, subscription, topic string) string
 	// RunWhenReady runs a loop once the broker is ready, and again after a panic. The loop's context ends before
 	// Lifecycle.Stop, and the broker waits for the loop after Lifecycle.Close.
 	RunWhenReady func(name string, loop func(context.Context))

@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
 // Both operations leave out the readers that their topics' lists would not show to the caller.
@@ -36,7 +37,15 @@ func (f Filter) Selects(topic string, kind Kind, name string) bool {
 }
 
 func (f Filter) matches(name string) bool {
-	return f.Text == "" || strings.Contains(strings.ToLower(tenancy.Local(name)), strings.ToLower(f.Text))
+	if f.Text == "" {
+		return true
+	}
+	local, text := tenancy.Local(name), strings.ToLower(f.Text)
+	if strings.Contains(strings.ToLower(local), text) {
+		return true
+	}
+	shown := topicname.Shown(local)
+	return shown != local && strings.Contains(strings.ToLower(shown), text)
 }
 
 // FindRequest searches the readers of some topics.
@@ -67,6 +76,7 @@ type Entry struct {
 	Name  string
 	// Backlog is an upper bound, or Unknown.
 	Backlog int64
+	Stops   Stops
 }
 
 // Directory has readers of several topics.

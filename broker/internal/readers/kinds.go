@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
 // Kind is a kind of reader. The values appear in the gRPC API, the CLI and the metrics, and never change.
@@ -110,6 +111,17 @@ var kinds = map[Kind]kindInfo{
 
 // Title names the kind in a sentence.
 func (k Kind) Title() string { return kinds[k].title }
+
+// NamedAsTopic reports whether a reader of this kind has the name of its topic.
+func (k Kind) NamedAsTopic() bool { return kinds[k].naming == topicName }
+
+// Shown returns the name that applications use for a reader of this kind.
+func (k Kind) Shown(name string) string {
+	if k.NamedAsTopic() {
+		return topicname.Shown(name)
+	}
+	return name
+}
 
 // Family is equal for the kinds that share their state and their names. Two sources that list the same name in one
 // family describe the same reader. Family is empty for an unknown kind.

@@ -9,8 +9,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
-// Operations is what the broker implements behind its interceptors. All but DescribeInputs and ListQueueRefs
-// need feature.Readers.
+// Operations is what the broker implements behind its interceptors. All but DescribeInputs, ListQueueRefs,
+// ListStops and ListConcerns need feature.Readers.
 type Operations interface {
 	// ListReaders sorts by kind and name. It succeeds even if sources fail: see List.Unavailable.
 	ListReaders(context.Context, ListRequest) (List, error)
@@ -26,6 +26,11 @@ type Operations interface {
 	DescribeInputs(context.Context, InputsRequest) (Inputs, error)
 	// ListQueueRefs is api.Queues.ListQueues without the settings, which take long to read for 100,000 subscriptions.
 	ListQueueRefs(context.Context, QueuesRequest) (QueueRefs, error)
+	// ListStops returns an entry without a backlog for each queue or subscription whose topic exists. It reads only the
+	// local metadata.
+	ListStops(context.Context, StopsRequest) (Directory, error)
+	// ListConcerns may return a result that is some seconds old.
+	ListConcerns(context.Context, ConcernsRequest) (Concerns, error)
 }
 
 // The permissions of each kind are in kinds.go.

@@ -35,6 +35,8 @@ type Reader struct {
 	// the reader's own term for that, such as "Key_Shared subscription".
 	OrderedAs string
 	Paused    bool
+	// Stops has the states that stop deliveries. A source sets only those that the metadata does not show.
+	Stops Stops
 	// DeadLetter is the topic to which the settings of a queue or subscription send its dead letters, if any.
 	DeadLetter string
 
@@ -53,6 +55,11 @@ type Reader struct {
 func New(kind Kind, name string) Reader {
 	return Reader{Kind: kind, Name: name, Protocol: kinds[kind].protocol, Durable: true,
 		Backlog: Unknown, AgeMs: Unknown, InFlight: Unknown, Clients: Unknown}
+}
+
+// Entry returns the reader's entry in a directory.
+func (r Reader) Entry(topic string) Entry {
+	return Entry{Topic: topic, Kind: r.Kind, Name: r.Name, Backlog: r.Backlog, Stops: r.Stops}
 }
 
 // List has readers of one topic.

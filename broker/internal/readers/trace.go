@@ -89,7 +89,9 @@ type Progress struct {
 	Kind  Kind
 	Name  string
 	State State
-	// Reason explains the state in whole sentences. It has no names, and nothing of the record's content.
+	Stops Stops
+	// Reason explains the state in whole sentences. It has nothing of the record's content, and no names until
+	// TraceOf adds the advice on Stops.
 	Reason string
 	// UntilMs is when a scheduled message is due, or when its lock expires, in Unix ms. Otherwise it is 0.
 	UntilMs int64

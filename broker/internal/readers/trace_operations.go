@@ -3,6 +3,7 @@ package readers
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
@@ -63,7 +64,14 @@ type Holders struct{ Of []Holder }
 
 // TraceOf traces a message for b's caller.
 func TraceOf(ctx context.Context, b api.Broker, req TraceRequest) (Trace, error) {
-	return ops.Invoke(ctx, b, OpTraceMessage, Tracer.TraceMessage, req)
+	trace, err := ops.Invoke(ctx, b, OpTraceMessage, Tracer.TraceMessage, req)
+	for i := range trace.Readers {
+		if r := &trace.Readers[i]; r.State == Waiting || r.State == Scheduled || r.State == Undetermined {
+			e := Entry{Topic: req.Topic, Kind: r.Kind, Name: r.Name, Stops: r.Stops}
+			r.Reason = strings.TrimSpace(r.Reason + " " + e.AdviceText(" "))
+		}
+	}
+	return trace, err
 }
 
 // BlockersOf lists blocking transactions for b's caller.

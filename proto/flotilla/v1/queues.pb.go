@@ -1268,8 +1268,10 @@ type AlterSubscriptionRequest struct {
 	// A subscription has its settings in all queues that it is a subscription of. It need not exist yet.
 	Subscription string `protobuf:"bytes,1,opt,name=subscription,proto3" json:"subscription,omitempty"`
 	// Settings of topics that begin with "queue.", such as queue.filter. They go before the topic's.
-	Set           map[string]string `protobuf:"bytes,2,rep,name=set,proto3" json:"set,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Unset         []string          `protobuf:"bytes,3,rep,name=unset,proto3" json:"unset,omitempty"`
+	Set   map[string]string `protobuf:"bytes,2,rep,name=set,proto3" json:"set,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Unset []string          `protobuf:"bytes,3,rep,name=unset,proto3" json:"unset,omitempty"`
+	// If not empty, a queue in which the subscription begins now with the oldest message, unless it has begun already.
+	BeginIn       string `protobuf:"bytes,4,opt,name=begin_in,json=beginIn,proto3" json:"begin_in,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1325,8 +1327,17 @@ func (x *AlterSubscriptionRequest) GetUnset() []string {
 	return nil
 }
 
+func (x *AlterSubscriptionRequest) GetBeginIn() string {
+	if x != nil {
+		return x.BeginIn
+	}
+	return ""
+}
+
 type AlterSubscriptionResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// If not empty, the reason why the subscription has not begun in begin_in. Its settings are changed nevertheless.
+	NotBegun      string `protobuf:"bytes,1,opt,name=not_begun,json=notBegun,proto3" json:"not_begun,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1359,6 +1370,13 @@ func (x *AlterSubscriptionResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use AlterSubscriptionResponse.ProtoReflect.Descriptor instead.
 func (*AlterSubscriptionResponse) Descriptor() ([]byte, []int) {
 	return file_flotilla_v1_queues_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *AlterSubscriptionResponse) GetNotBegun() string {
+	if x != nil {
+		return x.NotBegun
+	}
+	return ""
 }
 
 type Settlement_Accept struct {
@@ -1632,15 +1650,17 @@ const file_flotilla_v1_queues_proto_rawDesc = "" +
 	"\rsubscriptions\x18\x01 \x03(\tR\rsubscriptions\"F\n" +
 	"\x17DropSubscriptionRequest\x12+\n" +
 	"\x05queue\x18\x01 \x01(\v2\x15.flotilla.v1.QueueRefR\x05queue\"\x1a\n" +
-	"\x18DropSubscriptionResponse\"\xce\x01\n" +
+	"\x18DropSubscriptionResponse\"\xe9\x01\n" +
 	"\x18AlterSubscriptionRequest\x12\"\n" +
 	"\fsubscription\x18\x01 \x01(\tR\fsubscription\x12@\n" +
 	"\x03set\x18\x02 \x03(\v2..flotilla.v1.AlterSubscriptionRequest.SetEntryR\x03set\x12\x14\n" +
-	"\x05unset\x18\x03 \x03(\tR\x05unset\x1a6\n" +
+	"\x05unset\x18\x03 \x03(\tR\x05unset\x12\x19\n" +
+	"\bbegin_in\x18\x04 \x01(\tR\abeginIn\x1a6\n" +
 	"\bSetEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x1b\n" +
-	"\x19AlterSubscriptionResponse2\xe3\x06\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"8\n" +
+	"\x19AlterSubscriptionResponse\x12\x1b\n" +
+	"\tnot_begun\x18\x01 \x01(\tR\bnotBegun2\xe3\x06\n" +
 	"\x06Queues\x12K\n" +
 	"\x04Send\x12 .flotilla.v1.SendMessagesRequest\x1a!.flotilla.v1.SendMessagesResponse\x12X\n" +
 	"\aReceive\x12#.flotilla.v1.ReceiveMessagesRequest\x1a$.flotilla.v1.ReceiveMessagesResponse(\x010\x01\x12N\n" +

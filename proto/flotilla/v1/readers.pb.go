@@ -28,7 +28,12 @@ type ListReadersRequest struct {
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// If set while topic is empty, searches the readers of all topics that the caller may describe. The result begins
 	// with the largest backlog, and has only the topic, kind and name of each reader, and an upper bound of its backlog.
-	Search        *ReaderSearch `protobuf:"bytes,3,opt,name=search,proto3" json:"search,omitempty"`
+	Search *ReaderSearch `protobuf:"bytes,3,opt,name=search,proto3" json:"search,omitempty"`
+	// If not empty while topic is empty, asks for up to 2,000 queues and subscriptions. The result leaves out those that
+	// the caller may not describe, and has only the topic, kind, name and stop of the others. It needs no leader.
+	Queues []*QueueReader `protobuf:"bytes,4,rep,name=queues,proto3" json:"queues,omitempty"`
+	// If not empty while topic is empty, asks in the same way for the queue with this name, which may be a subscription.
+	QueueName     string `protobuf:"bytes,5,opt,name=queue_name,json=queueName,proto3" json:"queue_name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -84,6 +89,73 @@ func (x *ListReadersRequest) GetSearch() *ReaderSearch {
 	return nil
 }
 
+func (x *ListReadersRequest) GetQueues() []*QueueReader {
+	if x != nil {
+		return x.Queues
+	}
+	return nil
+}
+
+func (x *ListReadersRequest) GetQueueName() string {
+	if x != nil {
+		return x.QueueName
+	}
+	return ""
+}
+
+type QueueReader struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Topic string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	// Empty for the queue's own workers.
+	Subscription  string `protobuf:"bytes,2,opt,name=subscription,proto3" json:"subscription,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *QueueReader) Reset() {
+	*x = QueueReader{}
+	mi := &file_flotilla_v1_readers_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *QueueReader) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*QueueReader) ProtoMessage() {}
+
+func (x *QueueReader) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_readers_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use QueueReader.ProtoReflect.Descriptor instead.
+func (*QueueReader) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *QueueReader) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *QueueReader) GetSubscription() string {
+	if x != nil {
+		return x.Subscription
+	}
+	return ""
+}
+
 type ReaderSearch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// If not empty, a part of the name of the reader or of its topic, in any case.
@@ -96,7 +168,7 @@ type ReaderSearch struct {
 
 func (x *ReaderSearch) Reset() {
 	*x = ReaderSearch{}
-	mi := &file_flotilla_v1_readers_proto_msgTypes[1]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -108,7 +180,7 @@ func (x *ReaderSearch) String() string {
 func (*ReaderSearch) ProtoMessage() {}
 
 func (x *ReaderSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_readers_proto_msgTypes[1]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -121,7 +193,7 @@ func (x *ReaderSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReaderSearch.ProtoReflect.Descriptor instead.
 func (*ReaderSearch) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{1}
+	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ReaderSearch) GetText() string {
@@ -154,7 +226,7 @@ type ListReadersResponse struct {
 
 func (x *ListReadersResponse) Reset() {
 	*x = ListReadersResponse{}
-	mi := &file_flotilla_v1_readers_proto_msgTypes[2]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -166,7 +238,7 @@ func (x *ListReadersResponse) String() string {
 func (*ListReadersResponse) ProtoMessage() {}
 
 func (x *ListReadersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_readers_proto_msgTypes[2]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -179,7 +251,7 @@ func (x *ListReadersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReadersResponse.ProtoReflect.Descriptor instead.
 func (*ListReadersResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{2}
+	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ListReadersResponse) GetReaders() []*Reader {
@@ -230,17 +302,19 @@ type Reader struct {
 	InFlight *int64 `protobuf:"varint,7,opt,name=in_flight,json=inFlight,proto3,oneof" json:"in_flight,omitempty"`
 	Clients  *int64 `protobuf:"varint,8,opt,name=clients,proto3,oneof" json:"clients,omitempty"`
 	Paused   bool   `protobuf:"varint,9,opt,name=paused,proto3" json:"paused,omitempty"`
-	// Set only by a search.
+	// Set only if the request has no topic.
 	Topic string `protobuf:"bytes,10,opt,name=topic,proto3" json:"topic,omitempty"`
 	// The topic to which the settings of a queue or subscription send its dead letters, if the caller may describe it.
 	DeadLetterTopic string `protobuf:"bytes,11,opt,name=dead_letter_topic,json=deadLetterTopic,proto3" json:"dead_letter_topic,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Set if the reader gets no messages. A search sets it too.
+	Stop          *DeliveryStop `protobuf:"bytes,12,opt,name=stop,proto3" json:"stop,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Reader) Reset() {
 	*x = Reader{}
-	mi := &file_flotilla_v1_readers_proto_msgTypes[3]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -252,7 +326,7 @@ func (x *Reader) String() string {
 func (*Reader) ProtoMessage() {}
 
 func (x *Reader) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_readers_proto_msgTypes[3]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -265,7 +339,7 @@ func (x *Reader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reader.ProtoReflect.Descriptor instead.
 func (*Reader) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{3}
+	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Reader) GetKind() string {
@@ -345,6 +419,68 @@ func (x *Reader) GetDeadLetterTopic() string {
 	return ""
 }
 
+func (x *Reader) GetStop() *DeliveryStop {
+	if x != nil {
+		return x.Stop
+	}
+	return nil
+}
+
+type DeliveryStop struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One or more of paused, mirror, offline, push-denied, detached and table-stopped, separated by commas. Later
+	// releases may add states.
+	State string `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`
+	// One line for each state, with its cause and what ends it.
+	Advice        string `protobuf:"bytes,2,opt,name=advice,proto3" json:"advice,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeliveryStop) Reset() {
+	*x = DeliveryStop{}
+	mi := &file_flotilla_v1_readers_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeliveryStop) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeliveryStop) ProtoMessage() {}
+
+func (x *DeliveryStop) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_readers_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeliveryStop.ProtoReflect.Descriptor instead.
+func (*DeliveryStop) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *DeliveryStop) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *DeliveryStop) GetAdvice() string {
+	if x != nil {
+		return x.Advice
+	}
+	return ""
+}
+
 type UnavailableReaders struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kinds         []string               `protobuf:"bytes,1,rep,name=kinds,proto3" json:"kinds,omitempty"`
@@ -355,7 +491,7 @@ type UnavailableReaders struct {
 
 func (x *UnavailableReaders) Reset() {
 	*x = UnavailableReaders{}
-	mi := &file_flotilla_v1_readers_proto_msgTypes[4]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -367,7 +503,7 @@ func (x *UnavailableReaders) String() string {
 func (*UnavailableReaders) ProtoMessage() {}
 
 func (x *UnavailableReaders) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_readers_proto_msgTypes[4]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -380,7 +516,7 @@ func (x *UnavailableReaders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnavailableReaders.ProtoReflect.Descriptor instead.
 func (*UnavailableReaders) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{4}
+	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *UnavailableReaders) GetKinds() []string {
@@ -416,7 +552,7 @@ type AlterReaderRequest struct {
 
 func (x *AlterReaderRequest) Reset() {
 	*x = AlterReaderRequest{}
-	mi := &file_flotilla_v1_readers_proto_msgTypes[5]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -428,7 +564,7 @@ func (x *AlterReaderRequest) String() string {
 func (*AlterReaderRequest) ProtoMessage() {}
 
 func (x *AlterReaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_readers_proto_msgTypes[5]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -441,7 +577,7 @@ func (x *AlterReaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReaderRequest.ProtoReflect.Descriptor instead.
 func (*AlterReaderRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{5}
+	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AlterReaderRequest) GetTopic() string {
@@ -552,7 +688,7 @@ type ReaderReset struct {
 
 func (x *ReaderReset) Reset() {
 	*x = ReaderReset{}
-	mi := &file_flotilla_v1_readers_proto_msgTypes[6]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -564,7 +700,7 @@ func (x *ReaderReset) String() string {
 func (*ReaderReset) ProtoMessage() {}
 
 func (x *ReaderReset) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_readers_proto_msgTypes[6]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -577,7 +713,7 @@ func (x *ReaderReset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReaderReset.ProtoReflect.Descriptor instead.
 func (*ReaderReset) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{6}
+	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ReaderReset) GetTo() isReaderReset_To {
@@ -654,7 +790,7 @@ type AlterReaderResponse struct {
 
 func (x *AlterReaderResponse) Reset() {
 	*x = AlterReaderResponse{}
-	mi := &file_flotilla_v1_readers_proto_msgTypes[7]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -666,7 +802,7 @@ func (x *AlterReaderResponse) String() string {
 func (*AlterReaderResponse) ProtoMessage() {}
 
 func (x *AlterReaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_readers_proto_msgTypes[7]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -679,7 +815,7 @@ func (x *AlterReaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReaderResponse.ProtoReflect.Descriptor instead.
 func (*AlterReaderResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{7}
+	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AlterReaderResponse) GetMoves() []*ReaderMove {
@@ -701,7 +837,7 @@ type ReaderMove struct {
 
 func (x *ReaderMove) Reset() {
 	*x = ReaderMove{}
-	mi := &file_flotilla_v1_readers_proto_msgTypes[8]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -713,7 +849,7 @@ func (x *ReaderMove) String() string {
 func (*ReaderMove) ProtoMessage() {}
 
 func (x *ReaderMove) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_readers_proto_msgTypes[8]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -726,7 +862,7 @@ func (x *ReaderMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReaderMove.ProtoReflect.Descriptor instead.
 func (*ReaderMove) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{8}
+	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ReaderMove) GetPartition() int32 {
@@ -764,7 +900,7 @@ type GetReaderHistoryRequest struct {
 
 func (x *GetReaderHistoryRequest) Reset() {
 	*x = GetReaderHistoryRequest{}
-	mi := &file_flotilla_v1_readers_proto_msgTypes[9]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -776,7 +912,7 @@ func (x *GetReaderHistoryRequest) String() string {
 func (*GetReaderHistoryRequest) ProtoMessage() {}
 
 func (x *GetReaderHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_readers_proto_msgTypes[9]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -789,7 +925,7 @@ func (x *GetReaderHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReaderHistoryRequest.ProtoReflect.Descriptor instead.
 func (*GetReaderHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{9}
+	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GetReaderHistoryRequest) GetTopic() string {
@@ -835,7 +971,7 @@ type GetReaderHistoryResponse struct {
 
 func (x *GetReaderHistoryResponse) Reset() {
 	*x = GetReaderHistoryResponse{}
-	mi := &file_flotilla_v1_readers_proto_msgTypes[10]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -847,7 +983,7 @@ func (x *GetReaderHistoryResponse) String() string {
 func (*GetReaderHistoryResponse) ProtoMessage() {}
 
 func (x *GetReaderHistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_readers_proto_msgTypes[10]
+	mi := &file_flotilla_v1_readers_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -860,7 +996,7 @@ func (x *GetReaderHistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReaderHistoryResponse.ProtoReflect.Descriptor instead.
 func (*GetReaderHistoryResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{10}
+	return file_flotilla_v1_readers_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GetReaderHistoryResponse) GetStepMs() int64 {
@@ -895,11 +1031,17 @@ var File_flotilla_v1_readers_proto protoreflect.FileDescriptor
 
 const file_flotilla_v1_readers_proto_rawDesc = "" +
 	"\n" +
-	"\x19flotilla/v1/readers.proto\x12\vflotilla.v1\"q\n" +
+	"\x19flotilla/v1/readers.proto\x12\vflotilla.v1\"\xc2\x01\n" +
 	"\x12ListReadersRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x121\n" +
-	"\x06search\x18\x03 \x01(\v2\x19.flotilla.v1.ReaderSearchR\x06search\"6\n" +
+	"\x06search\x18\x03 \x01(\v2\x19.flotilla.v1.ReaderSearchR\x06search\x120\n" +
+	"\x06queues\x18\x04 \x03(\v2\x18.flotilla.v1.QueueReaderR\x06queues\x12\x1d\n" +
+	"\n" +
+	"queue_name\x18\x05 \x01(\tR\tqueueName\"G\n" +
+	"\vQueueReader\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\"\n" +
+	"\fsubscription\x18\x02 \x01(\tR\fsubscription\"6\n" +
 	"\fReaderSearch\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\"\xce\x01\n" +
@@ -907,7 +1049,7 @@ const file_flotilla_v1_readers_proto_rawDesc = "" +
 	"\areaders\x18\x01 \x03(\v2\x13.flotilla.v1.ReaderR\areaders\x12A\n" +
 	"\vunavailable\x18\x02 \x03(\v2\x1f.flotilla.v1.UnavailableReadersR\vunavailable\x12\x18\n" +
 	"\aomitted\x18\x03 \x01(\x03R\aomitted\x12+\n" +
-	"\x11incomplete_topics\x18\x04 \x01(\x05R\x10incompleteTopics\"\x81\x03\n" +
+	"\x11incomplete_topics\x18\x04 \x01(\x05R\x10incompleteTopics\"\xb0\x03\n" +
 	"\x06Reader\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
@@ -920,14 +1062,18 @@ const file_flotilla_v1_readers_proto_rawDesc = "" +
 	"\x06paused\x18\t \x01(\bR\x06paused\x12\x14\n" +
 	"\x05topic\x18\n" +
 	" \x01(\tR\x05topic\x12*\n" +
-	"\x11dead_letter_topic\x18\v \x01(\tR\x0fdeadLetterTopicB\n" +
+	"\x11dead_letter_topic\x18\v \x01(\tR\x0fdeadLetterTopic\x12-\n" +
+	"\x04stop\x18\f \x01(\v2\x19.flotilla.v1.DeliveryStopR\x04stopB\n" +
 	"\n" +
 	"\b_backlogB\x10\n" +
 	"\x0e_oldest_age_msB\f\n" +
 	"\n" +
 	"_in_flightB\n" +
 	"\n" +
-	"\b_clients\"B\n" +
+	"\b_clients\"<\n" +
+	"\fDeliveryStop\x12\x14\n" +
+	"\x05state\x18\x01 \x01(\tR\x05state\x12\x16\n" +
+	"\x06advice\x18\x02 \x01(\tR\x06advice\"B\n" +
 	"\x12UnavailableReaders\x12\x14\n" +
 	"\x05kinds\x18\x01 \x03(\tR\x05kinds\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xdf\x01\n" +
@@ -981,37 +1127,41 @@ func file_flotilla_v1_readers_proto_rawDescGZIP() []byte {
 	return file_flotilla_v1_readers_proto_rawDescData
 }
 
-var file_flotilla_v1_readers_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_flotilla_v1_readers_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_flotilla_v1_readers_proto_goTypes = []any{
 	(*ListReadersRequest)(nil),       // 0: flotilla.v1.ListReadersRequest
-	(*ReaderSearch)(nil),             // 1: flotilla.v1.ReaderSearch
-	(*ListReadersResponse)(nil),      // 2: flotilla.v1.ListReadersResponse
-	(*Reader)(nil),                   // 3: flotilla.v1.Reader
-	(*UnavailableReaders)(nil),       // 4: flotilla.v1.UnavailableReaders
-	(*AlterReaderRequest)(nil),       // 5: flotilla.v1.AlterReaderRequest
-	(*ReaderReset)(nil),              // 6: flotilla.v1.ReaderReset
-	(*AlterReaderResponse)(nil),      // 7: flotilla.v1.AlterReaderResponse
-	(*ReaderMove)(nil),               // 8: flotilla.v1.ReaderMove
-	(*GetReaderHistoryRequest)(nil),  // 9: flotilla.v1.GetReaderHistoryRequest
-	(*GetReaderHistoryResponse)(nil), // 10: flotilla.v1.GetReaderHistoryResponse
+	(*QueueReader)(nil),              // 1: flotilla.v1.QueueReader
+	(*ReaderSearch)(nil),             // 2: flotilla.v1.ReaderSearch
+	(*ListReadersResponse)(nil),      // 3: flotilla.v1.ListReadersResponse
+	(*Reader)(nil),                   // 4: flotilla.v1.Reader
+	(*DeliveryStop)(nil),             // 5: flotilla.v1.DeliveryStop
+	(*UnavailableReaders)(nil),       // 6: flotilla.v1.UnavailableReaders
+	(*AlterReaderRequest)(nil),       // 7: flotilla.v1.AlterReaderRequest
+	(*ReaderReset)(nil),              // 8: flotilla.v1.ReaderReset
+	(*AlterReaderResponse)(nil),      // 9: flotilla.v1.AlterReaderResponse
+	(*ReaderMove)(nil),               // 10: flotilla.v1.ReaderMove
+	(*GetReaderHistoryRequest)(nil),  // 11: flotilla.v1.GetReaderHistoryRequest
+	(*GetReaderHistoryResponse)(nil), // 12: flotilla.v1.GetReaderHistoryResponse
 }
 var file_flotilla_v1_readers_proto_depIdxs = []int32{
-	1,  // 0: flotilla.v1.ListReadersRequest.search:type_name -> flotilla.v1.ReaderSearch
-	3,  // 1: flotilla.v1.ListReadersResponse.readers:type_name -> flotilla.v1.Reader
-	4,  // 2: flotilla.v1.ListReadersResponse.unavailable:type_name -> flotilla.v1.UnavailableReaders
-	6,  // 3: flotilla.v1.AlterReaderRequest.reset_to:type_name -> flotilla.v1.ReaderReset
-	8,  // 4: flotilla.v1.AlterReaderResponse.moves:type_name -> flotilla.v1.ReaderMove
-	0,  // 5: flotilla.v1.Readers.ListReaders:input_type -> flotilla.v1.ListReadersRequest
-	5,  // 6: flotilla.v1.Readers.AlterReader:input_type -> flotilla.v1.AlterReaderRequest
-	9,  // 7: flotilla.v1.Readers.GetReaderHistory:input_type -> flotilla.v1.GetReaderHistoryRequest
-	2,  // 8: flotilla.v1.Readers.ListReaders:output_type -> flotilla.v1.ListReadersResponse
-	7,  // 9: flotilla.v1.Readers.AlterReader:output_type -> flotilla.v1.AlterReaderResponse
-	10, // 10: flotilla.v1.Readers.GetReaderHistory:output_type -> flotilla.v1.GetReaderHistoryResponse
-	8,  // [8:11] is the sub-list for method output_type
-	5,  // [5:8] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	2,  // 0: flotilla.v1.ListReadersRequest.search:type_name -> flotilla.v1.ReaderSearch
+	1,  // 1: flotilla.v1.ListReadersRequest.queues:type_name -> flotilla.v1.QueueReader
+	4,  // 2: flotilla.v1.ListReadersResponse.readers:type_name -> flotilla.v1.Reader
+	6,  // 3: flotilla.v1.ListReadersResponse.unavailable:type_name -> flotilla.v1.UnavailableReaders
+	5,  // 4: flotilla.v1.Reader.stop:type_name -> flotilla.v1.DeliveryStop
+	8,  // 5: flotilla.v1.AlterReaderRequest.reset_to:type_name -> flotilla.v1.ReaderReset
+	10, // 6: flotilla.v1.AlterReaderResponse.moves:type_name -> flotilla.v1.ReaderMove
+	0,  // 7: flotilla.v1.Readers.ListReaders:input_type -> flotilla.v1.ListReadersRequest
+	7,  // 8: flotilla.v1.Readers.AlterReader:input_type -> flotilla.v1.AlterReaderRequest
+	11, // 9: flotilla.v1.Readers.GetReaderHistory:input_type -> flotilla.v1.GetReaderHistoryRequest
+	3,  // 10: flotilla.v1.Readers.ListReaders:output_type -> flotilla.v1.ListReadersResponse
+	9,  // 11: flotilla.v1.Readers.AlterReader:output_type -> flotilla.v1.AlterReaderResponse
+	12, // 12: flotilla.v1.Readers.GetReaderHistory:output_type -> flotilla.v1.GetReaderHistoryResponse
+	10, // [10:13] is the sub-list for method output_type
+	7,  // [7:10] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_flotilla_v1_readers_proto_init() }
@@ -1019,14 +1169,14 @@ func file_flotilla_v1_readers_proto_init() {
 	if File_flotilla_v1_readers_proto != nil {
 		return
 	}
-	file_flotilla_v1_readers_proto_msgTypes[3].OneofWrappers = []any{}
-	file_flotilla_v1_readers_proto_msgTypes[5].OneofWrappers = []any{
+	file_flotilla_v1_readers_proto_msgTypes[4].OneofWrappers = []any{}
+	file_flotilla_v1_readers_proto_msgTypes[7].OneofWrappers = []any{
 		(*AlterReaderRequest_ResetTo)(nil),
 		(*AlterReaderRequest_Pause)(nil),
 		(*AlterReaderRequest_Resume)(nil),
 		(*AlterReaderRequest_Delete)(nil),
 	}
-	file_flotilla_v1_readers_proto_msgTypes[6].OneofWrappers = []any{
+	file_flotilla_v1_readers_proto_msgTypes[8].OneofWrappers = []any{
 		(*ReaderReset_Earliest)(nil),
 		(*ReaderReset_Latest)(nil),
 		(*ReaderReset_TimestampMs)(nil),
@@ -1037,7 +1187,7 @@ func file_flotilla_v1_readers_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_flotilla_v1_readers_proto_rawDesc), len(file_flotilla_v1_readers_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -18,7 +18,7 @@ func (s *site) openTransaction(p *tab) {
 	p.follow("payments/0")
 	p.traceFirstRecord()
 	p.sees("Record 0@1", "bookkeeper")
-	p.seesRow("ledger", "waiting", "ledger-1 at 127.0.0.1")
+	p.seesRow("ledger", "ready", "ledger-1 at 127.0.0.1")
 }
 
 func (p *tab) traceFirstRecord() {
@@ -107,7 +107,7 @@ func (s *site) trace(p *tab) {
 	p.seesRow("probably dead-lettered", "invoices-failed 0@1")
 	p.snapshot("record-dead")
 	p.visit("/record?topic=sensors&partition=0&offset=2")
-	p.seesRow("tablet", "waiting")
+	p.seesRow("tablet", "ready")
 }
 
 func (s *site) route(p *tab) {

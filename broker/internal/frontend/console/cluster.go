@@ -19,6 +19,7 @@ type clusterView struct {
 	api.ClusterStatus
 	Summary  string
 	Troubles []trouble
+	Concerns []concern
 	Notes    []trouble // what goes on by itself
 	Charts   []chart
 	Racks    []rack
@@ -79,6 +80,16 @@ func clusterPage(q *request) (any, string, error) {
 		mirrors = q.mirrors(ctx)
 		return nil
 	})
+	var ofGroups, ofQueues []concern
+	var queueNotes []trouble
+	g.Go(func() error {
+		ofGroups = q.groupConcerns(ctx)
+		return nil
+	})
+	g.Go(func() error {
+		ofQueues, queueNotes = q.queueConcerns(ctx)
+		return nil
+	})
 	if err := g.Wait(); err != nil {
 		return nil, "", err
 	}
@@ -100,6 +111,11 @@ func clusterPage(q *request) (any, string, error) {
 	v.Troubles, v.Notes = explain(&st)
 	v.Troubles = append(v.Troubles, fullDisks(v.Racks)...)
 	v.Summary = summary(&st, len(v.Troubles))
+	v.Concerns = slices.Concat(ofGroups, ofQueues)
+	v.Notes = append(v.Notes, queueNotes...)
+	if len(v.Troubles) == 0 {
+		v.Summary += concernsClause(len(v.Concerns))
+	}
 	return v, "", nil
 }
 

@@ -1,11 +1,10 @@
 package console
 
 import (
-	"fmt"
 	"slices"
 	"strings"
-	"unicode"
-	"unicode/utf8"
+
+	"github.com/flotilla-log/flotilla/broker/internal/base/shell"
 )
 
 // nameAt is the position of the resource's name in a command, by the command's first word.
@@ -30,35 +29,4 @@ func topicCommand(subcommand string, names []string, flags ...string) string {
 	return quotedCommand(slices.Concat(words, names, flags))
 }
 
-func quotedCommand(words []string) string {
-	out := []string{"flotilla"}
-	for _, w := range words {
-		if strings.Contains(w, "\x00") { // a shell would cut the word there, and the command would name another resource
-			return "# no command: a shell cannot pass an argument that contains a NUL byte"
-		}
-		out = append(out, shellQuote(w))
-	}
-	return strings.Join(out, " ")
-}
-
-// shellSafe are the characters that need no quotes.
-const shellSafe = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.,:/=@%+"
-
-// shellQuote writes a word with unprintable characters as $'...', which bash, zsh and POSIX.1-2024 define.
-func shellQuote(word string) string {
-	if word != "" && strings.Trim(word, shellSafe) == "" {
-		return word
-	}
-	if utf8.ValidString(word) && !strings.ContainsFunc(word, func(r rune) bool { return !unicode.IsPrint(r) }) {
-		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-	}
-	out := []byte("$'")
-	for _, c := range []byte(word) {
-		if c == ' ' || strings.IndexByte(shellSafe, c) >= 0 {
-			out = append(out, c)
-		} else {
-			out = fmt.Appendf(out, `\%03o`, c)
-		}
-	}
-	return string(out) + "'"
-}
+func quotedCommand(words []string) string { return shell.Command(words...) }

@@ -51,7 +51,7 @@ type flowBuilder struct {
 }
 
 func flowPage(q *request) (any, string, error) {
-	name := q.FormValue("topic")
+	name := q.topicParam("topic")
 	d, err := q.broker.DescribeTopic(q.Context(), name)
 	if err != nil {
 		return nil, name, err
@@ -207,7 +207,7 @@ func (b *flowBuilder) addProducers() {
 func (b *flowBuilder) addDeadLetterSources() {
 	group, sources := flowGroup{-1, "dead-letter source"}, b.inputs.DeadLetters
 	for _, e := range sources.Entries {
-		n := flowNode{Kind: e.Kind.Title(), Name: e.Name, Link: link("/flow", "topic", e.Topic)}
+		n := flowNode{Kind: e.Kind.Title(), Name: e.Kind.Shown(e.Name), Link: link("/flow", "topic", e.Topic)}
 		switch {
 		case e.Topic == "":
 			n.Link = link("/readers", "find", e.Name)
@@ -242,7 +242,7 @@ func (b *flowBuilder) addReaders(routes *flowRoutes) {
 }
 
 func (b *flowBuilder) readerNode(r readerRow) flowNode {
-	n := flowNode{Kind: r.Kind.Title(), Name: r.Name, Link: r.Link()}
+	n := flowNode{Kind: r.Kind.Title(), Name: r.Kind.Shown(r.Name), Link: r.Link()}
 	if r.Kind == readers.Queue {
 		n.Kind = "workers of the queue"
 	}
@@ -251,8 +251,8 @@ func (b *flowBuilder) readerNode(r readerRow) flowNode {
 		out, known = b.committed[r.Name]
 	}
 	var details []string
-	if r.Paused {
-		n.Class, details = "paused", append(details, "paused")
+	if r.Stops != 0 {
+		n.Class, details = "paused", append(details, r.Stops.String())
 	} else if known {
 		n.active, details = out > 0, append(details, flowRate(out))
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
 // functions are what templates can call.
@@ -19,7 +20,7 @@ var functions = template.FuncMap{
 	"bytes": bytesOf, "count": func(n any) string { return countOf(integerOf(n)) }, "duration": durationOf,
 	"time": timeOf, "age": ageOf, "host": hostOfMember, "version": func() string { return version },
 	"plural": func(n any, noun string) string { return plural(integerOf(n), noun) },
-	"link":   link, "join": joinIDs, "dict": dict,
+	"link":   link, "join": joinIDs, "dict": dict, "shown": topicname.Shown,
 }
 
 // countOf writes 1234567 as 1,234,567; what is not known is a dash.

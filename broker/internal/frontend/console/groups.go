@@ -64,10 +64,25 @@ func groupsPage(q *request) (any, string, error) {
 	if err != nil {
 		return nil, "", err
 	}
+	byGroup := historiesByName(series)
+	rows := groupRows(all, byGroup)
+	v := &groupsView{Command: command("group", "list")}
+	v.Rows, v.Pager = choose(q, rows, func(r groupRow) string { return r.Group })
+	for i := range v.Rows {
+		v.Rows[i].Chart = newChart("Lag", byGroup[v.Rows[i].Group].sum(api.Lag, nil), countOf[int64])
+	}
+	return v, "", nil
+}
+
+func historiesByName(series []api.Series) map[string]history {
 	byGroup := map[string]history{}
 	for _, s := range series {
 		byGroup[s.Name] = append(byGroup[s.Name], s)
 	}
+	return byGroup
+}
+
+func groupRows(all []api.GroupSummary, byGroup map[string]history) []groupRow {
 	rows := make([]groupRow, len(all))
 	for i, g := range all {
 		h := byGroup[g.Group]
@@ -82,12 +97,7 @@ func groupsPage(q *request) (any, string, error) {
 	}
 	// Who is furthest behind comes first.
 	slices.SortStableFunc(rows, func(x, y groupRow) int { return cmp.Compare(y.Time, x.Time) })
-	v := &groupsView{Command: command("group", "list")}
-	v.Rows, v.Pager = choose(q, rows, func(r groupRow) string { return r.Group })
-	for i := range v.Rows {
-		v.Rows[i].Chart = newChart("Lag", byGroup[v.Rows[i].Group].sum(api.Lag, nil), countOf[int64])
-	}
-	return v, "", nil
+	return rows
 }
 
 type groupView struct {

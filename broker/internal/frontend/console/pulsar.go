@@ -92,7 +92,7 @@ func (t *pulsarTopicRow) show(list []pulsar.Overview) {
 }
 
 func pulsarPage(q *request) (any, string, error) {
-	if topic := q.FormValue("topic"); topic != "" {
+	if topic := q.topicParam("topic"); topic != "" {
 		return pulsarTopicPage(q, topic)
 	}
 	topics, err := q.broker.ListTopics(q.Context(), false)

@@ -10,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/admin/queueadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/readers"
+	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
 type queuesView struct {
@@ -22,6 +23,7 @@ type queueRow struct {
 	Name string
 	queueCounts
 	DeadLetters deadLetters
+	Reader      readers.Entry
 }
 
 // queueCounts are those of a queue; all are -1 if its leaders do not answer.
@@ -29,6 +31,9 @@ type queueCounts struct {
 	api.QueueCounts
 	Age time.Duration // of the oldest message
 }
+
+// Delayed includes the messages that wait for a retry.
+func (c queueCounts) Delayed() int64 { return c.Waiting + c.Later }
 
 func countQueue(ctx context.Context, b Broker, queue api.QueueRef) queueCounts {
 	c, err := b.CountMessages(ctx, queue)
@@ -49,10 +54,14 @@ func queuesPage(q *request) (any, string, error) {
 	v := &queuesView{Command: command("queue", "list")}
 	nameOf := func(r api.QueueRef) string { return cmp.Or(r.Subscription, r.Queue) }
 	var refs []api.QueueRef
-	refs, v.Pager = choose(q, all, nameOf)
+	refs, v.Pager = choose(q, all, func(r api.QueueRef) string { return bothNames(nameOf(r)) })
+	stops, err := q.stopsOf(refs...)
+	if err != nil {
+		return nil, "", err
+	}
 	v.Rows = make([]queueRow, len(refs))
 	eachOf(q.Context(), len(refs), func(ctx context.Context, i int) {
-		v.Rows[i] = queueRow{Name: nameOf(refs[i]), queueCounts: countQueue(ctx, q.broker, refs[i])}
+		v.Rows[i] = queueRow{Name: nameOf(refs[i]), queueCounts: countQueue(ctx, q.broker, refs[i]), Reader: stops[refs[i]]}
 	})
 	for i, d := range q.deadLettersOf(refs...) {
 		v.Rows[i].DeadLetters = d
@@ -67,6 +76,7 @@ type queueView struct {
 	Sent      chart
 	History   readerChartsView
 	Topic     string // that has its messages
+	Offline   bool   // the page has no figures
 	Letters   bool   // its messages are dead letters
 	Messages  []messageRow
 	Command   string
@@ -91,13 +101,22 @@ const (
 )
 
 func queuePage(q *request) (any, string, error) {
-	name := q.FormValue("name")
+	name := q.topicParam("name")
 	d, err := q.broker.DescribeQueue(q.Context(), name)
 	if err != nil {
 		return nil, name, err
 	}
-	v := &queueView{queueRow: queueRow{name, countQueue(q.Context(), q.broker, d.Ref()), q.deadLettersOf(d.Ref())[0]},
-		Topic: d.Ref().Queue, Command: queueCommand("stats", d.Ref())}
+	stops, err := q.stopsOf(d.Ref())
+	if err != nil {
+		return nil, name, err
+	}
+	v := &queueView{queueRow: queueRow{Name: name, Reader: stops[d.Ref()]}, Topic: d.Ref().Queue,
+		Command: queueCommand("stats", d.Ref())}
+	if v.Reader.Stops&readers.StopOffline != 0 { // all figures need the leaders
+		v.Offline = true
+		return v, topicname.Shown(name), nil
+	}
+	v.queueCounts, v.DeadLetters = countQueue(q.Context(), q.broker, d.Ref()), q.deadLettersOf(d.Ref())[0]
 	v.Producers = producersOf(q, d.Ref().Queue)
 	v.History = queueCharts(q, d.Ref())
 	series, err := q.broker.History(q.Context(),
@@ -130,6 +149,7 @@ func queuePage(q *request) (any, string, error) {
 			Next: "Their headers give the reason. After fixing the cause, redrive them: " +
 				command("queue", "redrive", name),
 		})
+	case v.Reader.Stops != 0: // workers would not help
 	case v.DeadLetters.SourceCount == 0 && v.Ready > 0 && v.Locked == 0 && v.Age > idleAfter:
 		v.Troubles = append(v.Troubles, trouble{
 			What: "Messages are ready, but none are in flight.",
@@ -137,7 +157,7 @@ func queuePage(q *request) (any, string, error) {
 				queueCommand("peek", d.Ref()),
 		})
 	}
-	return v, name, nil
+	return v, topicname.Shown(name), nil
 }
 
 func stateOf(m *api.Delivery) string {
@@ -145,7 +165,7 @@ func stateOf(m *api.Delivery) string {
 	case m.Locked:
 		return cmp.Or(m.Worker, "a worker") + " holds the lock for another " + durationOf(max(left, 0))
 	case left > 0:
-		return "waits " + durationOf(left)
+		return "delayed for " + durationOf(left)
 	}
 	return "ready"
 }

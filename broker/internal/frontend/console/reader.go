@@ -44,7 +44,7 @@ type readerPosition struct {
 type readerClient struct{ Name, Client, Address, Link string }
 
 func readerPage(q *request) (any, string, error) {
-	topic, name := q.FormValue("topic"), q.FormValue("name")
+	topic, name := q.topicParam("topic"), q.FormValue("name")
 	ctx, cancel := context.WithTimeout(q.Context(), readersWait)
 	defer cancel()
 	r, missing, err := findReader(ctx, q.broker, topic, readers.Kind(q.FormValue("kind")), name)

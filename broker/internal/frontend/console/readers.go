@@ -118,7 +118,7 @@ type readerListView struct {
 }
 
 func readerListPage(q *request) (any, string, error) {
-	v := &readerListView{Topic: q.FormValue("topic"), Kind: readers.Kind(q.FormValue("kind")), Kinds: readers.Kinds()}
+	v := &readerListView{Topic: q.topicParam("topic"), Kind: readers.Kind(q.FormValue("kind")), Kinds: readers.Kinds()}
 	filter := readers.Filter{Text: strings.TrimSpace(q.FormValue("find")), Kind: v.Kind}
 	if v.Topic == "" {
 		return v, "", v.search(q, filter)
@@ -126,7 +126,7 @@ func readerListPage(q *request) (any, string, error) {
 	var err error
 	v.readersView, err = listReaders(q, v.Topic)
 	rows := slices.DeleteFunc(v.Rows, func(r readerRow) bool { return v.Kind != "" && r.Kind != v.Kind })
-	v.Rows, v.Pager = choose(q, rows, func(r readerRow) string { return r.Name })
+	v.Rows, v.Pager = choose(q, rows, func(r readerRow) string { return bothNames(r.Name) })
 	if err == nil && v.Total == 0 && v.Omitted > 0 && filter.Text != "" { // the reader may be among the omitted ones
 		return v, "", v.search(q, filter)
 	}
@@ -146,13 +146,14 @@ func (v *readerListView) search(q *request, filter readers.Filter) error {
 		v.Missing = []string{"Readers of " + plural(d.Incomplete, "topic") + " may be missing. Each topic has its own list."}
 	}
 	entries := slices.DeleteFunc(d.Entries, func(e readers.Entry) bool { return v.Topic != "" && e.Topic != v.Topic })
-	entries, v.Pager = choose(q, entries, func(e readers.Entry) string { return e.Topic + " " + e.Name })
+	entries, v.Pager = choose(q, entries, func(e readers.Entry) string { return bothNames(e.Topic) + " " + e.Name })
 	v.Rows = make([]readerRow, len(entries))
 	eachOf(ctx, len(entries), func(ctx context.Context, i int) {
 		e := entries[i]
 		row, _, err := findReader(ctx, q.broker, e.Topic, e.Kind, e.Name)
-		if err != nil { // the row then has only its name
+		if err != nil { // the row then has only its name and stops
 			row = readerRow{readers.New(e.Kind, e.Name), e.Topic}
+			row.Stops = e.Stops
 		}
 		v.Rows[i] = row
 	})

@@ -50,7 +50,7 @@ var stateTitles = []struct {
 	state readers.State
 	title string
 }{
-	{readers.Waiting, "waiting"}, {readers.Scheduled, "scheduled"}, {readers.InFlight, "in flight"},
+	{readers.Waiting, "ready"}, {readers.Scheduled, "delayed"}, {readers.InFlight, "in flight"},
 	{readers.Done, "done"}, {readers.Filtered, "filtered out"}, {readers.DeadLettered, "dead-lettered"},
 	{readers.Expired, "expired"}, {readers.BeforeStart, "before its start"}, {readers.Skipped, "skipped"},
 	{readers.Undetermined, "unknown"}, {"", probablyDead},
@@ -93,7 +93,7 @@ func connectionLink(address string) string {
 }
 
 func recordPage(q *request) (any, string, error) {
-	topic := q.FormValue("topic")
+	topic := q.topicParam("topic")
 	partition, errPartition := strconv.ParseUint(q.FormValue("partition"), 10, 31)
 	offset, errOffset := strconv.ParseUint(strings.TrimSpace(q.FormValue("offset")), 10, 62)
 	if topic == "" || errPartition != nil || errOffset != nil {

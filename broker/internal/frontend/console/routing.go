@@ -8,6 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/mqadmin"
+	"github.com/flotilla-log/flotilla/broker/internal/readers"
 )
 
 // routingView is one of the lists about AMQP clients and their topology.
@@ -16,6 +17,14 @@ type routingView struct {
 	Show, Command string
 	Lists         []string
 	Rows          any
+	stops         map[api.QueueRef]readers.Entry
+}
+
+// Reader has the stops of a durable queue.
+func (v routingView) Reader(s mq.QueueStatus) readers.Entry { return v.stops[refOfRouted(s)] }
+
+func refOfRouted(s mq.QueueStatus) api.QueueRef {
+	return api.QueueRef{Queue: s.Topic, Subscription: s.Subscription}
 }
 
 // Arguments, Connection and Client format cells.
@@ -38,6 +47,10 @@ func routingPage(q *request) (any, string, error) {
 			return nil, "", err
 		}
 		list, v.Pager = choose(q, list, func(s mq.QueueStatus) string { return named(s.Name) })
+		v.stops, err = q.stopsOf(mqadmin.Map(list, refOfRouted)...)
+		if err != nil {
+			return nil, "", err
+		}
 		v.Rows, err = withCounts(ctx, admin, list)
 		return v, "", err
 	case "exchanges":

@@ -88,7 +88,7 @@ func topicsPage(q *request) (any, string, error) {
 		all = slices.DeleteFunc(all, func(t api.TopicSummary) bool { return t.Internal || ofTenant(t) })
 	}
 	var shown []api.TopicSummary
-	shown, v.Pager = choose(q, all, func(t api.TopicSummary) string { return t.Name })
+	shown, v.Pager = choose(q, all, func(t api.TopicSummary) string { return bothNames(t.Name) })
 	series, err := q.broker.History(q.Context(), api.HistoryRequest{Type: api.ResourceTopic, Points: 1})
 	if err != nil {
 		return nil, "", err
@@ -270,7 +270,7 @@ var sources = map[api.ConfigSource]string{
 func (v *topicView) Source(s api.TopicSetting) string { return sources[s.Source] }
 
 func topicPage(q *request) (any, string, error) {
-	name := q.FormValue("name")
+	name := q.topicParam("name")
 	d, err := q.broker.DescribeTopic(q.Context(), name)
 	if err != nil {
 		return nil, name, err

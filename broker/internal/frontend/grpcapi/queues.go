@@ -3,6 +3,7 @@ package grpcapi
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -256,5 +257,23 @@ func (s *queuesService) AlterSubscription(
 	if err != nil {
 		return nil, toStatus(err)
 	}
-	return &pb.AlterSubscriptionResponse{}, nil
+	resp := &pb.AlterSubscriptionResponse{}
+	if req.GetBeginIn() == "" {
+		return resp, nil
+	}
+	err = beginSubscription(ctx, api.QueueRef{Queue: req.GetBeginIn(), Subscription: req.GetSubscription()})
+	if err != nil {
+		resp.NotBegun = strings.ToValidUTF8(err.Error(), "\uFFFD")
+	}
+	return resp, nil
+}
+
+// beginSubscription refuses a topic that is no queue. There the name may be that of a share group, whose start
+// share.auto.offset.reset decides.
+func beginSubscription(ctx context.Context, ref api.QueueRef) error {
+	b := brokerOf(ctx)
+	if _, err := b.DescribeQueue(ctx, ref.Queue); err != nil {
+		return err
+	}
+	return b.SeekQueue(ctx, ref, api.QueuePosition{Kind: api.PositionEarliest, Begin: true})
 }

@@ -15,6 +15,9 @@ func (readersService) ListReaders(ctx context.Context, req *pb.ListReadersReques
 	if req.GetTopic() == "" && req.GetSearch() != nil {
 		return searchReaders(ctx, req.GetSearch())
 	}
+	if req.GetTopic() == "" && (len(req.GetQueues()) > 0 || req.GetQueueName() != "") {
+		return listQueueStops(ctx, req)
+	}
 	list, err := readers.Of(ctx, brokerOf(ctx), readers.ListRequest{Topic: req.GetTopic(), Name: req.GetName()})
 	if err != nil {
 		return nil, toStatus(err)
@@ -24,7 +27,7 @@ func (readersService) ListReaders(ctx context.Context, req *pb.ListReadersReques
 		resp.Readers = append(resp.Readers, &pb.Reader{Kind: string(r.Kind), Name: strings.ToValidUTF8(r.Name, "\uFFFD"),
 			Protocol: r.Protocol, Durable: r.Durable, Paused: r.Paused, Backlog: ifKnown(r.Backlog),
 			OldestAgeMs: ifKnown(r.AgeMs), InFlight: ifKnown(r.InFlight), Clients: ifKnown(r.Clients),
-			DeadLetterTopic: r.DeadLetter})
+			DeadLetterTopic: r.DeadLetter, Stop: toStop(r.Entry(req.GetTopic()))})
 	}
 	for _, u := range list.Unavailable {
 		out := &pb.UnavailableReaders{Reason: strings.ToValidUTF8(u.Err.Error(), "\uFFFD")}
@@ -42,12 +45,42 @@ func searchReaders(ctx context.Context, search *pb.ReaderSearch) (*pb.ListReader
 	if err != nil {
 		return nil, toStatus(err)
 	}
+	return toReaders(&d), nil
+}
+
+func listQueueStops(ctx context.Context, req *pb.ListReadersRequest) (*pb.ListReadersResponse, error) {
+	var refs []api.QueueRef
+	for _, q := range req.GetQueues() {
+		refs = append(refs, api.QueueRef{Queue: q.GetTopic(), Subscription: q.GetSubscription()})
+	}
+	if name := req.GetQueueName(); name != "" {
+		queue, err := brokerOf(ctx).DescribeQueue(ctx, name)
+		if err != nil {
+			return nil, toStatus(err)
+		}
+		refs = append(refs, queue.Ref())
+	}
+	d, err := readers.StopsOf(ctx, brokerOf(ctx), refs...)
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	return toReaders(&d), nil
+}
+
+func toStop(e readers.Entry) *pb.DeliveryStop {
+	if e.Stops == 0 {
+		return nil
+	}
+	return &pb.DeliveryStop{State: e.Stops.String(), Advice: e.AdviceText("\n")}
+}
+
+func toReaders(d *readers.Directory) *pb.ListReadersResponse {
 	resp := &pb.ListReadersResponse{Omitted: d.Omitted, IncompleteTopics: int32(d.Incomplete)}
 	for _, e := range d.Entries {
 		resp.Readers = append(resp.Readers, &pb.Reader{Topic: e.Topic, Kind: string(e.Kind),
-			Name: strings.ToValidUTF8(e.Name, "\uFFFD"), Backlog: ifKnown(e.Backlog)})
+			Name: strings.ToValidUTF8(e.Name, "\uFFFD"), Backlog: ifKnown(e.Backlog), Stop: toStop(e)})
 	}
-	return resp, nil
+	return resp
 }
 
 func (readersService) GetReaderHistory(

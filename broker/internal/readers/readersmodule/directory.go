@@ -39,10 +39,9 @@ func (m *Service) FindReaders(ctx context.Context, req readers.FindRequest) (d r
 	}
 	refs, omitted := found.largest()
 	d.Omitted, d.Incomplete = omitted, len(found.failed)
-	for _, r := range refs {
-		kind, name := r.identify(s)
-		d.Entries = append(d.Entries,
-			readers.Entry{Topic: r.Topic, Kind: kind, Name: name, Backlog: found.measures[r].Backlog})
+	d.Entries = m.entriesOf(s, refs) // s has all of their topics
+	for i, r := range refs {
+		d.Entries[i].Backlog = found.measures[r].Backlog
 	}
 	m.addKinesisConsumers(ctx, &d, topics, req.Filter)
 	m.addMQTTSessions(ctx, &d, topics, req.Filter)
@@ -102,7 +101,7 @@ func addEntries(d *readers.Directory, topic string, list *readers.List, f reader
 		case len(d.Entries) >= limit:
 			d.Omitted++
 		default:
-			d.Entries = append(d.Entries, readers.Entry{Topic: topic, Kind: r.Kind, Name: r.Name, Backlog: r.Backlog})
+			d.Entries = append(d.Entries, r.Entry(topic))
 		}
 	}
 }

@@ -22,6 +22,8 @@ type Service struct {
 	survey  *survey
 	sources []module.ReaderSource
 	tracing chan struct{} // has an element for each trace that runs
+
+	concerns recentConcerns
 }
 
 // identity is equal for the entries of several sources that describe one reader.
@@ -100,7 +102,9 @@ func (m *Service) ask(ctx context.Context, sources []module.ReaderSource, q modu
 		})
 	}
 	wg.Wait()
-	return join(sources, lists)
+	all := join(sources, lists)
+	m.fillStops(q.Topic, all.Readers)
+	return all
 }
 
 func join(sources []module.ReaderSource, lists []readers.List) joined {

@@ -2,6 +2,7 @@ package readersmodule
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/raft"
@@ -87,9 +88,14 @@ func (s queueSource) TraceMessage(ctx context.Context, q module.MessageQuery) er
 	if len(standings) != len(q.Readers) {
 		return wire.ErrMalformed
 	}
+	retained := retainsFor(s.host.Route.Metadata.Latest(), q.Topic)
 	for i, r := range q.Readers {
 		standing := &standings[i]
 		describeStanding(r, standing)
+		if standing.Stage == queue.StageNotBegun && slices.Contains(retained, r.Name) {
+			r.Set(readers.Waiting, "The queue retains the message for the reader, which has not received from this "+
+				"partition yet. Filters and delays apply then.")
+		}
 		if r.State != readers.Done {
 			continue
 		}
@@ -151,9 +157,6 @@ func holderOf(worker string) (h readers.Holder) {
 
 func readyReason(s *queue.Standing) string {
 	var sentences []string
-	if s.Paused {
-		sentences = append(sentences, "The reader is paused.")
-	}
 	if s.Ordered {
 		sentences = append(sentences, "Earlier messages with its key go first.")
 	}

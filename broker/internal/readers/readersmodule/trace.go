@@ -200,7 +200,7 @@ func (m *Service) traceReaders(
 	trace.Omitted, trace.Unavailable = list.Omitted, list.Unavailable
 	owned := map[module.ReaderSource][]*module.Traced{}
 	for _, r := range list.Readers {
-		one := &module.Traced{Progress: readers.Progress{Kind: r.Kind, Name: r.Name}}
+		one := &module.Traced{Progress: readers.Progress{Kind: r.Kind, Name: r.Name, Stops: r.Stops}}
 		owner := list.owners[identity{r.Kind.Family(), r.Name}]
 		all, owned[owner] = append(all, one), append(owned[owner], one)
 	}

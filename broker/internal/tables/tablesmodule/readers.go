@@ -25,6 +25,9 @@ func (m *Module) Readers(ctx context.Context, q module.ReaderQuery) (readers.Lis
 	}
 	r := readers.New(readers.IcebergTable, v.name)
 	r.Paused = v.table != nil && v.table.Paused
+	if s, _ := v.condition(); s == tables.Stopped || s == tables.Waiting {
+		r.Stops = readers.StopTable
+	}
 	if !q.Brief && v.hasLag() {
 		r.Positions, r.Backlog = v.positions(m.route.Statuses(ctx, v.topic.Partitions))
 	}

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
@@ -138,19 +137,6 @@ func (l *brokerLoadJSON) cells() (in, out string) {
 		return "-", "-"
 	}
 	return cli.KnownBytes(l.BytesIn), cli.KnownBytes(l.BytesOut)
-}
-
-func writeClusterProblems(w io.Writer, c *ClusterJSON) {
-	if len(c.Problems) == 0 {
-		fmt.Fprintln(w, "no problems")
-		return
-	}
-	fmt.Fprintln(w, cli.Count(len(c.Problems), "problem")+":")
-	for _, p := range c.Problems {
-		cli.Printf(w, "  %s\n",
-			client.PartitionProblem{TopicPartition: client.TopicPartition{Topic: p.Topic, Partition: p.Partition},
-				Problem: p.Problem})
-	}
 }
 
 // heldBy says which brokers have to be upgraded before the feature level rises.

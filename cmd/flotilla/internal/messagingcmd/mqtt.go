@@ -163,7 +163,7 @@ func mqttSessionToJSON(s *client.MQTTSession) mqttSessionJSON {
 }
 
 func writeMQTTSessions(w io.Writer, sessions []mqttSessionJSON) {
-	t := cli.NewTable("CLIENT ID", "USER", "OFFLINE SINCE", "EXPIRY", "SUBSCRIPTIONS", "UNACKNOWLEDGED", "SIZE")
+	t := cli.NewTable("CLIENT ID", "USER", "OFFLINE SINCE", "EXPIRY", "SUBSCRIPTIONS", "IN FLIGHT", "SIZE")
 	for _, s := range sessions {
 		expiry := "none"
 		if s.ExpiryMs >= 0 {

@@ -34,11 +34,7 @@ func RoutingCommand(a *cli.App) *cobra.Command {
 				}
 				return []any{b.VHost, b.Source, kind, b.Destination, cli.Dash(b.RoutingKey), cli.Dash(string(b.Arguments))}
 			}),
-		routingList(a, "queues", "List durable and volatile queues, with their topics", (*client.Admin).ListRoutedQueues,
-			"NAME TOPIC BROKER READY UNACKNOWLEDGED CONSUMERS EXCLUSIVE POLICY", func(q client.RoutedQueue) []any {
-				return []any{q.VHost, q.Name, cmp.Or(q.Topic, "(volatile)"), cli.BrokerName(q.Broker), cli.Known(q.Ready),
-					cli.Known(q.Unacknowledged), cli.Known(q.Consumers), q.Exclusive, cli.Dash(q.Policy)}
-			}),
+		routingQueuesCommand(a),
 		routingList(a, "connections", "List the AMQP connections of all brokers", (*client.Admin).ListConnections,
 			"NAME USER CLIENT BROKER CHANNELS BLOCKED SINCE", func(c client.QueueConnection) []any {
 				return []any{c.VHost, c.Name, c.User, cli.Dash(c.Client), c.Broker, c.Channels, c.Blocked,

@@ -3,10 +3,12 @@ package queuecmd
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
 // deadColumnHelp explains the columns of countHeads that concern dead letters.
@@ -22,13 +24,7 @@ const namesShown = 3
 type countsJSON struct {
 	client.QueueCounts
 	DeadLetters *client.DeadLetters `json:"deadLetters,omitempty"`
-}
-
-var countHeads = []string{"READY", "LOCKED", "WAITING", "DEAD", "OLDEST", "DEAD LETTERS"}
-
-// cells returns a table row: some leading cells, and then those of countHeads.
-func (c countsJSON) cells(leading ...any) []any {
-	return append(leading, c.Ready, c.Locked, c.Waiting, c.deadCount(), cli.Since(cli.MillisOf(c.Oldest)), c.deadRoutes())
+	Stop        client.DeliveryStop `json:"stop,omitzero"`
 }
 
 // deadCount is always a number, because scripts read its column. deadRoutes says when it is a lower bound.
@@ -66,7 +62,10 @@ func (c countsJSON) deadRoutes() string {
 }
 
 func firstNames(names []string, total int) string {
-	names = names[:min(len(names), namesShown)]
+	names = slices.Clone(names[:min(len(names), namesShown)])
+	for i, name := range names {
+		names[i] = topicname.Shown(name)
+	}
 	if total > len(names) {
 		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), total-len(names))
 	}

@@ -25,7 +25,7 @@ func TestDeadLetterCells(t *testing.T) {
 			4, "to a, b; not all counted"},
 		{0, &client.DeadLetters{Sources: []string{"a", "b", "c", "d"}, SourceCount: 200}, 0, "from a, b, c and 197 more"},
 	} {
-		got := countsJSON{client.QueueCounts{Dead: c.onTheirWay}, c.letters}
+		got := countsJSON{QueueCounts: client.QueueCounts{Dead: c.onTheirWay}, DeadLetters: c.letters}
 		if got.deadCount() != c.count || got.deadRoutes() != c.routes {
 			t.Errorf("%+v: got %d and %q, want %d and %q", c.letters, got.deadCount(), got.deadRoutes(), c.count, c.routes)
 		}

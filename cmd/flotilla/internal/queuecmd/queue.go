@@ -23,6 +23,7 @@ import (
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/recordcmd"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/topiccmd"
 	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
 func QueueCommand(a *cli.App) *cobra.Command {
@@ -32,14 +33,18 @@ func QueueCommand(a *cli.App) *cobra.Command {
 		Long: `A queue is a topic whose records are delivered as messages, each to one worker at a time. A message
 that is not acknowledged in time is redelivered.
 
-Topic commands also work on queues: 'flotilla topic alter' changes settings, 'flotilla topic delete'
-deletes a queue, and 'flotilla consume' reads all retained messages, including acknowledged ones.`,
+Topic commands also work on queues: 'flotilla topic alter' changes settings, and 'flotilla consume'
+reads all retained messages, including acknowledged ones.
+
+QUEUE can be the name that an AMQP, STOMP or JMS application uses, such as billing:eu. Outside the
+default virtual host, write NAME@vhost:VHOST.`,
 		Example: `  flotilla queue create mails
   echo '{"to":"ada"}' | flotilla queue send mails
   flotilla queue receive mails -- ./send-mail`,
 	}, queueCreateCommand(a), queueSendCommand(a), queueReceiveCommand(a), queueListCommand(a), queueStatsCommand(a),
 		queuePeekCommand(a), queuePurgeCommand(a), queueRedriveCommand(a), queueRequestCommand(a),
-		queueSubscribeCommand(a), queueSubscriptionsCommand(a), queueDropCommand(a), queueImportCommand(a))
+		queueSubscribeCommand(a), queueSubscriptionsCommand(a), queueDropCommand(a), queueImportCommand(a),
+		queueDescribeCommand(a), queueDeleteCommand(a))
 }
 
 // deadSuffix ends the names of the dead-letter queues that create makes.
@@ -205,7 +210,9 @@ func send(ctx context.Context, a *cli.App, queue string, values []string, key st
 			Queue string `json:"queue"`
 			Sent  int    `json:"sent"`
 		}{queue, len(messages)},
-			func(w io.Writer) { cli.Printf(w, "sent %s to %s\n", cli.Count(len(messages), "message"), queue) })
+			func(w io.Writer) {
+				cli.Printf(w, "sent %s to %s\n", cli.Count(len(messages), "message"), topicname.Shown(queue))
+			})
 	})
 }
 
@@ -223,6 +230,9 @@ func withQueue(ctx context.Context, a *cli.App, queue, subscription string, f fu
 func findQueue(ctx context.Context, c *client.Client, queue, subscription string) (*client.Queue, error) {
 	_, err := cli.RequireTopic(ctx, c, queue)
 	if cli.ExitCode(err) == cli.ExitNotFound && subscription == "" {
+		if hint := inOtherVHosts(ctx, c, queue); hint != nil {
+			return nil, hint
+		}
 		return nil, fmt.Errorf("%w. If it is a subscription, name its topic instead, and pass '--subscription %s' to "+
 			"receive, stats, peek or purge", err, queue)
 	}
@@ -299,7 +309,7 @@ func receiveMessages(ctx context.Context, a *cli.App, queue string, o receiveOpt
 	if err != nil {
 		return err
 	}
-	return withQueue(ctx, a, queue, o.subscription, func(q *client.Queue) error {
+	return withMessages(ctx, a, queue, o.subscription, func(q *client.Queue) error {
 		for n := 0; o.count == 0 || n < o.count; {
 			most := 100
 			if o.count > 0 {
@@ -435,7 +445,8 @@ func work(ctx context.Context, a *cli.App, queue string, program []string, o rec
 			return c.WorkMatching(ctx, queue, o.subscription, handle, opts...)
 		}, a.ExplainWaits())
 	} else {
-		err = withQueue(ctx, a, queue, o.subscription, func(q *client.Queue) error { return q.Work(ctx, handle, opts...) })
+		err = withMessages(ctx, a, queue, o.subscription,
+			func(q *client.Queue) error { return q.Work(ctx, handle, opts...) })
 	}
 	return errors.Join(err, printErr) // all handlers have returned
 }
@@ -449,43 +460,14 @@ func queueListCommand(a *cli.App) *cobra.Command {
 		Example: "  flotilla queue list\n  flotilla queue list -o json | jq '.[] | select(.ready > 1000)'",
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.WithClient(func(c *client.Client) error {
-				topics, err := c.Admin().ListTopics(cmd.Context(), false)
-				if err != nil {
-					return err
-				}
-				topics = slices.DeleteFunc(topics, func(t client.TopicSummary) bool { return !t.Queue })
-				queues, handles := make([]QueueJSON, len(topics)), make([]*client.Queue, len(topics))
-				g, ctx := errgroup.WithContext(cmd.Context())
-				g.SetLimit(8)
-				for i, t := range topics {
-					handles[i] = c.Queue(t.Topic)
-					g.Go(func() (err error) {
-						queues[i].Queue = t.Topic
-						queues[i].QueueCounts, err = handles[i].Count(ctx)
-						return err
-					})
-				}
-				if err := g.Wait(); err != nil {
-					return err
-				}
-				for i, d := range deadLettersOf(cmd.Context(), a, c, handles...) {
-					queues[i].DeadLetters = d
-				}
-				return a.Emit(queues, func(w io.Writer) {
-					t := cli.NewTable(append([]string{"QUEUE"}, countHeads...)...)
-					for _, q := range queues {
-						t.Row(q.cells(q.Queue)...)
-					}
-					t.Write(w)
-				})
-			})
+			return a.WithClient(func(c *client.Client) error { return listQueues(cmd.Context(), a, c) })
 		},
 	}
 }
 
 type QueueJSON struct {
 	Queue string `json:"queue"`
+	Name  string `json:"name"` // that applications use
 	countsJSON
 }
 
@@ -499,20 +481,15 @@ func queueStatsCommand(a *cli.App) *cobra.Command {
 		Args:    cli.ExactArgs("QUEUE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.WithClient(func(c *client.Client) error {
-				q, err := findQueue(cmd.Context(), c, args[0], subscription)
+				q, err := findMessages(cmd.Context(), c, args[0], subscription)
 				if err != nil {
 					return err
 				}
-				n, err := q.Count(cmd.Context())
-				if err != nil {
+				counts, err := countAll(cmd.Context(), a, c, q)
+				if counts == nil {
 					return err
 				}
-				counts := countsJSON{n, deadLettersOf(cmd.Context(), a, c, q)[0]}
-				return a.Emit(counts, func(w io.Writer) {
-					t := cli.NewTable(countHeads...)
-					t.Row(counts.cells()...)
-					t.Write(w)
-				})
+				return errors.Join(err, a.Emit(counts[0], func(w io.Writer) { writeCounts(w, "", nil, counts) }))
 			}, a.ExplainWaits())
 		},
 	}
@@ -537,7 +514,7 @@ func queuePeekCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return withQueue(cmd.Context(), a, args[0], subscription, func(q *client.Queue) error {
+			return withMessages(cmd.Context(), a, args[0], subscription, func(q *client.Queue) error {
 				messages, err := q.Browse(cmd.Context(), n)
 				if err != nil {
 					return err
@@ -570,10 +547,10 @@ but 'flotilla consume' can read them until retention deletes them. Confirm at th
 		Example: "  flotilla queue purge mails --yes",
 		Args:    cli.ExactArgs("QUEUE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := a.Confirm(cmd.Context(), yes, "purge all messages of queue "+args[0]); err != nil {
+			if err := a.Confirm(cmd.Context(), yes, "purge all messages of queue "+topicname.Shown(args[0])); err != nil {
 				return err
 			}
-			return withQueue(cmd.Context(), a, args[0], subscription, func(q *client.Queue) error {
+			return withMessages(cmd.Context(), a, args[0], subscription, func(q *client.Queue) error {
 				if cmd.Flags().Changed("subscription") {
 					if err := requireSubscription(cmd.Context(), q, args[0], subscription); err != nil {
 						return err
@@ -588,7 +565,7 @@ but 'flotilla consume' can read them until retention deletes them. Confirm at th
 				}
 				return a.Emit(struct {
 					Purged string `json:"purged"`
-				}{args[0]}, func(w io.Writer) { cli.Printf(w, "purged %s\n", args[0]) })
+				}{args[0]}, func(w io.Writer) { cli.Printf(w, "purged %s\n", topicname.Shown(args[0])) })
 			})
 		},
 	}
@@ -651,7 +628,7 @@ func queueSubscribeCommand(a *cli.App) *cobra.Command {
 		Short: "Create or configure a subscription",
 		Long: `Create or configure a subscription. Each subscription independently receives every message that
 matches its filter, starting at the oldest retained message. Receive with 'flotilla queue receive
---subscription'.
+--subscription'. The queue retains each message until the subscription has acknowledged it.
 
 Filters match message headers and use the Google Pub/Sub syntax: attributes:NAME, attributes.NAME =
 "VALUE", !=, hasPrefix(attributes.NAME, "VALUE"), AND, OR, NOT and parentheses. Messages that do not
@@ -695,14 +672,20 @@ deleting that queue leaves the topic as it is.`,
 					err = q.CreateAsQueue(cmd.Context(),
 						client.SubscriptionQueueSpec{Latest: from == "latest", Set: settings, Unset: unset})
 				} else {
-					err = q.Alter(cmd.Context(), settings, unset...)
+					var notBegun string
+					notBegun, err = q.Subscribe(cmd.Context(), settings, unset...)
+					if notBegun != "" {
+						cli.Printf(a.Stderr, "warning: a new subscription begins only with its first receive: %s\n", notBegun)
+					}
 				}
 				if err != nil {
 					return err
 				}
 				return a.Emit(struct {
 					Subscription string `json:"subscription"`
-				}{args[1]}, func(w io.Writer) { cli.Printf(w, "subscription %s of %s is %s\n", args[1], args[0], state) })
+				}{args[1]}, func(w io.Writer) {
+					cli.Printf(w, "subscription %s of %s is %s\n", args[1], topicname.Shown(args[0]), state)
+				})
 			})
 		},
 	}
@@ -728,40 +711,6 @@ for an unused subscription.`,
 			return a.WithClient(func(c *client.Client) error { return listSubscriptions(cmd.Context(), a, c, args[0]) })
 		},
 	}
-}
-
-func listSubscriptions(ctx context.Context, a *cli.App, c *client.Client, queue string) error {
-	type subscription struct {
-		Name string `json:"subscription"`
-		countsJSON
-	}
-	names, err := c.Queue(queue).Subscriptions(ctx)
-	if err != nil {
-		return err
-	}
-	list, handles := make([]subscription, len(names)), make([]*client.Queue, len(names))
-	g, counting := errgroup.WithContext(ctx)
-	g.SetLimit(32)
-	for i, name := range names {
-		list[i].Name, handles[i] = name, c.Subscription(queue, name)
-		g.Go(func() (err error) {
-			list[i].QueueCounts, err = handles[i].Count(counting)
-			return err
-		})
-	}
-	if err := g.Wait(); err != nil {
-		return err
-	}
-	for i, d := range deadLettersOf(ctx, a, c, handles...) {
-		list[i].DeadLetters = d
-	}
-	return a.Emit(list, func(w io.Writer) {
-		t := cli.NewTable(append([]string{"SUBSCRIPTION"}, countHeads...)...)
-		for _, s := range list {
-			t.Row(s.cells(s.Name)...)
-		}
-		t.Write(w)
-	})
 }
 
 // requireSubscription makes sure that there is a subscription. A mistyped name would leave the one that is meant as it

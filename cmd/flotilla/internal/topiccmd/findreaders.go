@@ -9,6 +9,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
 func findReadersCommand(a *cli.App) *cobra.Command {
@@ -61,13 +62,15 @@ type foundReaderJSON struct {
 	Name    string `json:"name"`
 	Kind    string `json:"kind"`
 	Backlog *int64 `json:"backlog"`
+
+	Stop client.DeliveryStop `json:"stop,omitzero"`
 }
 
 func foundToJSON(found *client.FoundReaders) foundReadersJSON {
 	view := foundReadersJSON{Readers: []foundReaderJSON{}, Omitted: found.Omitted,
 		IncompleteTopics: found.IncompleteTopics}
 	for _, r := range found.Readers {
-		one := foundReaderJSON{Topic: r.Topic, Name: r.Name, Kind: r.Kind}
+		one := foundReaderJSON{Topic: r.Topic, Name: r.Name, Kind: r.Kind, Stop: r.Stop}
 		if r.Backlog >= 0 {
 			one.Backlog = &r.Backlog
 		}
@@ -77,11 +80,13 @@ func foundToJSON(found *client.FoundReaders) foundReadersJSON {
 }
 
 func writeFoundReaders(w io.Writer, found *client.FoundReaders) {
-	t := cli.NewTable("TOPIC", "READER", "KIND", "BACKLOG")
+	t := cli.NewTable("TOPIC", "READER", "KIND", "BACKLOG", "STOPPED")
+	var stops cli.StopColumn
 	for _, r := range found.Readers {
-		t.Row(r.Topic, r.Name, r.Kind, cli.Known(r.Backlog))
+		t.Row(topicname.Shown(r.Topic), cli.ReaderName(r.Kind, r.Name), r.Kind, cli.Known(r.Backlog), stops.Cell(r.Stop))
 	}
 	t.Write(w)
+	stops.WriteAdvice(w)
 	if found.Omitted > 0 {
 		cli.Printf(w, "%s not shown. Narrow the search to see them.\n", cli.Count64(found.Omitted, "further reader"))
 	}

@@ -49,7 +49,7 @@ func topicPulsarCommand(a *cli.App) *cobra.Command {
 		Use:   "pulsar-subscriptions TOPIC",
 		Short: "List the Pulsar subscriptions of a topic",
 		Long: `List the Pulsar subscriptions of a topic with their types, consumers, backlogs and rates, summed over
-its partitions. TOPIC is the name that 'flotilla topic list' shows.`,
+its partitions. TOPIC can be a full name, such as persistent://public/shop/orders.`,
 		Example: "  flotilla topic pulsar-subscriptions orders",
 		Args:    cli.ExactArgs("TOPIC"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -65,7 +65,7 @@ its partitions. TOPIC is the name that 'flotilla topic list' shows.`,
 }
 
 func writePulsarSubscriptions(w io.Writer, list []client.PulsarSubscription) {
-	t := cli.NewTable("SUBSCRIPTION", "TYPE", "DURABLE", "CONSUMERS", "BACKLOG", "UNACKNOWLEDGED", "DELAYED",
+	t := cli.NewTable("SUBSCRIPTION", "TYPE", "DURABLE", "CONSUMERS", "BACKLOG", "IN FLIGHT", "DELAYED",
 		"DELIVERED/S", "ACKNOWLEDGED/S")
 	for _, s := range list {
 		t.Row(s.Name, cli.Dash(s.Type), s.Durable, s.Consumers, s.Backlog, s.Unacknowledged, s.Delayed,

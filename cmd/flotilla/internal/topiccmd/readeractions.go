@@ -13,6 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/groupcmd"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/recordcmd"
+	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
 // readerAction does something with the reader that a command's arguments name.
@@ -169,6 +170,6 @@ func emitAltered(a *cli.App, did string, r client.ReaderRef, err error) error {
 		Name   string `json:"name"`
 		Result string `json:"result"`
 	}{r.Topic, r.Kind, r.Name, did}, func(w io.Writer) {
-		cli.Printf(w, "%s the %s %s of topic %s\n", did, r.Kind, r.Name, r.Topic)
+		cli.Printf(w, "%s the %s %s of topic %s\n", did, r.Kind, cli.ReaderName(r.Kind, r.Name), topicname.Shown(r.Topic))
 	})
 }

@@ -77,7 +77,8 @@ type readerJSON struct {
 	InFlight    *int64 `json:"inFlight"`
 	Clients     *int64 `json:"clients"`
 
-	DeadLetterTopic string `json:"deadLetterTopic,omitempty"`
+	DeadLetterTopic string              `json:"deadLetterTopic,omitempty"`
+	Stop            client.DeliveryStop `json:"stop,omitzero"`
 }
 
 type unavailableJSON struct {
@@ -96,7 +97,7 @@ func readersToJSON(list *client.ReaderList) readersJSON {
 	for _, r := range list.Readers {
 		view.Readers = append(view.Readers, readerJSON{Name: r.Name, Kind: r.Kind, Protocol: r.Protocol,
 			Durable: r.Durable, Paused: r.Paused, Backlog: known(r.Backlog), OldestAgeMs: known(r.OldestAge.Milliseconds()),
-			InFlight: known(r.InFlight), Clients: known(r.Clients), DeadLetterTopic: r.DeadLetterTopic})
+			InFlight: known(r.InFlight), Clients: known(r.Clients), DeadLetterTopic: r.DeadLetterTopic, Stop: r.Stop})
 	}
 	for _, u := range list.Unavailable {
 		view.Unavailable = append(view.Unavailable, unavailableJSON(u))
@@ -105,16 +106,14 @@ func readersToJSON(list *client.ReaderList) readersJSON {
 }
 
 func writeReaders(w io.Writer, list *client.ReaderList) {
-	t := cli.NewTable("READER", "KIND", "PROTOCOL", "BACKLOG", "OLDEST", "IN FLIGHT", "CLIENTS", "PAUSED")
+	t := cli.NewTable("READER", "KIND", "PROTOCOL", "BACKLOG", "OLDEST", "IN FLIGHT", "CLIENTS", "STOPPED")
+	var stops cli.StopColumn
 	for _, r := range list.Readers {
-		paused := "no"
-		if r.Paused {
-			paused = "yes"
-		}
-		t.Row(r.Name, r.Kind, r.Protocol, cli.Known(r.Backlog), cli.LagTime(r.OldestAge.Milliseconds()),
-			cli.Known(r.InFlight), cli.Known(r.Clients), paused)
+		t.Row(cli.ReaderName(r.Kind, r.Name), r.Kind, r.Protocol, cli.Known(r.Backlog),
+			cli.LagTime(r.OldestAge.Milliseconds()), cli.Known(r.InFlight), cli.Known(r.Clients), stops.Cell(r.Stop))
 	}
 	t.Write(w)
+	stops.WriteAdvice(w)
 	if list.Omitted > 0 {
 		cli.Printf(w, "%s not shown. Name a reader to see it.\n", cli.Count64(list.Omitted, "further reader"))
 	}

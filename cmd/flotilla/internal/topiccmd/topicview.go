@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
 // The JSON of topic commands. Offsets and sizes that the broker asked could not learn are -1, as is the leader during
@@ -43,10 +44,16 @@ type (
 	}
 )
 
+// WriteTopicList begins each row with the name that Kafka clients and ACLs use.
 func WriteTopicList(w io.Writer, topics []TopicSummaryJSON) {
-	t := cli.NewTable("TOPIC", "PARTITIONS", "REPLICATION")
+	t := cli.NewTable("TOPIC", "PARTITIONS", "REPLICATION", "")
 	for _, s := range topics {
-		t.Row(s.Topic, s.Partitions, s.ReplicationFactor)
+		other := ""
+		if shown := topicname.Shown(s.Topic); shown != s.Topic {
+			other = shown
+			t.Rows[0][3] = "APPLICATION NAME"
+		}
+		t.Row(s.Topic, s.Partitions, s.ReplicationFactor, other)
 	}
 	t.Write(w)
 }
@@ -54,6 +61,9 @@ func WriteTopicList(w io.Writer, topics []TopicSummaryJSON) {
 func WriteTopic(w io.Writer, t *TopicJSON) {
 	fmt.Fprintf(w, "topic %s, %s, replication factor %d, ID %s\n", t.Topic, cli.Count(len(t.Partitions), "partition"),
 		t.ReplicationFactor, t.ID)
+	if shown := topicname.Shown(t.Topic); shown != t.Topic {
+		cli.Printf(w, "application name %s\n", shown)
+	}
 	settings := cli.NewTable("SETTING", "VALUE", "")
 	for _, s := range t.Settings {
 		origin := "set on the topic"

@@ -19,7 +19,7 @@ func TraceCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "trace TOPIC PARTITION@OFFSET",
 		Short: "Show the state of one message for every reader of its topic",
-		Long: `Show for every reader of a topic, whatever its protocol, whether a message is waiting, scheduled,
+		Long: `Show for every reader of a topic, whatever its protocol, whether a message is ready, delayed,
 in flight and with whom, done, filtered out, expired or dead-lettered. The state is unknown, with the
 reason, where the broker cannot tell. The command changes nothing.
 
@@ -120,6 +120,9 @@ func traceToJSON(t *client.MessageTrace) traceJSON {
 	return view
 }
 
+// stateTitles gives the states the words of the other commands. JSON keeps the released values.
+var stateTitles = strings.NewReplacer("waiting", "ready", "scheduled", "delayed", "in-flight", "in flight")
+
 func writeTrace(w io.Writer, trace *client.MessageTrace) {
 	cli.Printf(w, "%s\n", trace.Summary)
 	if len(trace.Readers) == 0 {
@@ -129,11 +132,11 @@ func writeTrace(w io.Writer, trace *client.MessageTrace) {
 	t := cli.NewTable("READER", "KIND", "STATE", "DETAILS")
 	for i := range trace.Readers {
 		r := &trace.Readers[i]
-		state := r.State
+		state := stateTitles.Replace(r.State)
 		if state == "unknown" && r.DeadLetter != nil {
 			state = "probably dead-lettered"
 		}
-		t.Row(r.Name, r.Kind, state, cli.Dash(detailsOf(r)))
+		t.Row(cli.ReaderName(r.Kind, r.Name), r.Kind, state, cli.Dash(detailsOf(r)))
 	}
 	t.Write(w)
 	if trace.Omitted > 0 {
@@ -167,7 +170,7 @@ func detailsOf(r *client.MessageProgress) string {
 		sentences = append(sentences, until+cli.FormatMillis(r.Until.UnixMilli())+".")
 	}
 	if d := r.DeadLetter; d != nil {
-		place := fmt.Sprintf("Dead letter: %s %d@%d", d.Topic, d.Partition, d.Offset)
+		place := fmt.Sprintf("Dead letter: %s %d@%d", cli.ReaderName("queue", d.Topic), d.Partition, d.Offset)
 		if d.Cause != "" {
 			place += " (" + d.Cause + ")"
 		}

@@ -1,0 +1,116 @@
+package clustercmd
+
+import (
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+)
+
+// partitionsNamed is how many partitions one line names. The JSON output has all that the broker reports.
+const partitionsNamed = 3
+
+// onAbsentBroker matches the problem of a partition that has a replica on a broker that is down.
+var onAbsentBroker = regexp.MustCompile(`^1 of \d+ replicas (on failed|on stopped|lost with) broker \d+`)
+
+// writeClusterProblems counts the brokers that are down as one problem, and lists its effects below it.
+func writeClusterProblems(w io.Writer, c *ClusterJSON) {
+	cause := absentBrokers(c.Brokers)
+	var effects []PartitionIssue
+	others, causes := c.Problems, 0
+	if cause != "" {
+		effects, others = splitEffects(c.Problems)
+		causes = 1
+	}
+	lines := foldProblems(others)
+	if causes+len(lines) == 0 {
+		fmt.Fprintln(w, "no problems")
+		return
+	}
+	fmt.Fprintln(w, cli.Count(causes+len(lines), "problem")+":")
+	if cause != "" {
+		cli.Printf(w, "  %s\n", cause)
+	}
+	for _, line := range foldProblems(effects) {
+		cli.Printf(w, "    %s\n", line)
+	}
+	for _, line := range lines {
+		cli.Printf(w, "  %s\n", line)
+	}
+}
+
+// absentBrokers names the brokers that are down. It is empty if there are none.
+func absentBrokers(brokers []brokerJSON) string {
+	var ids []int32
+	for _, b := range brokers {
+		if b.State == string(client.BrokerFailed) || b.State == string(client.BrokerLeft) {
+			ids = append(ids, b.ID)
+		}
+	}
+	switch len(ids) {
+	case 0:
+		return ""
+	case 1:
+		return fmt.Sprintf("broker %d is down: start it with its data directory", ids[0])
+	}
+	return fmt.Sprintf("brokers %s are down: start them with their data directories", cli.JoinInts(ids))
+}
+
+// splitEffects separates the problems that come from absent brokers from the others.
+func splitEffects(problems []PartitionIssue) (effects, others []PartitionIssue) {
+	affected := map[string]bool{}
+	for _, p := range problems {
+		if onAbsentBroker.MatchString(p.Problem) {
+			affected[p.place()] = true
+		}
+	}
+	for _, p := range problems {
+		leaderless := strings.Contains(p.Problem, "no leader") || strings.Contains(p.Problem, "no quorum")
+		mayDepend := p.Partition < 0 || affected[p.place()]
+		if onAbsentBroker.MatchString(p.Problem) || leaderless && mayDepend {
+			effects = append(effects, p)
+		} else {
+			others = append(others, p)
+		}
+	}
+	return effects, others
+}
+
+func (p PartitionIssue) place() string { return fmt.Sprintf("%s/%d", p.Topic, p.Partition) }
+
+// foldProblems returns one line for all partitions that have the same problem.
+func foldProblems(problems []PartitionIssue) (lines []string) {
+	places := map[string][]string{}
+	for _, p := range problems {
+		if p.Partition >= 0 {
+			places[p.Problem] = append(places[p.Problem], p.place())
+		}
+	}
+	for _, p := range problems {
+		if p.Partition < 0 {
+			whole := client.TopicPartition{Topic: p.Topic, Partition: p.Partition}
+			lines = append(lines, client.PartitionProblem{TopicPartition: whole, Problem: p.Problem}.String())
+		} else if all := places[p.Problem]; all != nil {
+			lines = append(lines, namePartitions(all)+": "+p.Problem)
+			delete(places, p.Problem)
+		}
+	}
+	return lines
+}
+
+// namePartitions prefers the applications' topics to the internal ones.
+func namePartitions(all []string) string {
+	if len(all) <= partitionsNamed {
+		return strings.Join(all, ", ")
+	}
+	named := slices.DeleteFunc(slices.Clone(all), func(place string) bool { return strings.HasPrefix(place, "__") })
+	if len(named) == 0 {
+		named = all
+	}
+	named = named[:min(len(named), partitionsNamed)]
+	return fmt.Sprintf("%s and %s", strings.Join(named, ", "), cli.Count(len(all)-len(named), "more partition"))
+}

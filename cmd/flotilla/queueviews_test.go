@@ -1,0 +1,59 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+)
+
+func TestQueueViews(t *testing.T) {
+	d := startDev(t, t.TempDir())
+	defer d.stop(t)
+	in := &inputTest{t, d.grpc}
+	in.topic("a_-3ab", "queue=true")
+	in.topic("vhost.shop.jobs", "queue=true", "subscriptions.only=audit")
+	in.topic("pulsar.public.shop.carts")
+	const resume, carts = "flotilla topic resume-reader a:b a:b", "persistent://public/shop/carts"
+	for _, step := range []struct {
+		code        int
+		args, shows string
+	}{
+		{cli.ExitOK, "queue subscribe a:b billing", "billing of a:b"},
+		{cli.ExitOK, "queue send a:b one", "to a:b"},
+		{cli.ExitOK, "trace a:b 0@0", "billing subscription ready"},
+		{cli.ExitOK, "topic readers a:b", "billing subscription any 1"},
+		{cli.ExitOK, "queue receive a:b --subscription billing --count 1", "one"},
+		{cli.ExitOK, "queue subscribe a:b billing", ""},
+		{cli.ExitOK, "queue subscriptions a:b", "billing 0 0 0 0 - no"},
+		{cli.ExitOK, "topic pause-reader a:b a:b", "paused the queue a:b"},
+		{cli.ExitOK, "queue list", resume},
+		{cli.ExitOK, "queue list -o json", `"queue":"a_-3ab","name":"a:b","ready":1,"locked":0`},
+		{cli.ExitOK, "queue stats a:b", resume},
+		{cli.ExitOK, "queue describe a:b", resume},
+		{cli.ExitOK, "topic readers a:b", resume},
+		{cli.ExitOK, "topic find-readers a:b", resume},
+		{cli.ExitOK, "trace a:b 0@0 --reader a:b", resume},
+		{cli.ExitOK, strings.TrimPrefix(resume, "flotilla "), "resumed"},
+		{cli.ExitNotFound, "queue stats jobs", "did you mean jobs@vhost:shop?"},
+		{cli.ExitOK, "queue send jobs@vhost:shop one", ""},
+		{cli.ExitOK, "trace jobs@vhost:shop 0@0", "audit subscription ready"},
+		{cli.ExitOK, "queue subscribe " + carts + " tills --as-queue", ""},
+		{cli.ExitOK, "topic pause-reader " + carts + " tills", ""},
+		{cli.ExitOK, "queue stats tills", "paused"},
+		{cli.ExitOK, "queue describe tills", "a subscription of topic " + carts},
+		{cli.ExitNotFound, "queue send tills one", ""},
+		{cli.ExitOK, "queue delete tills --yes", "deleted queue tills"},
+		{cli.ExitUsage, "queue delete " + carts + " --yes", "is not a queue"},
+		{cli.ExitOK, "topic list", carts},
+		{cli.ExitUsage, "queue delete a:b", "--yes"},
+		{cli.ExitOK, "queue delete a:b --yes", "deleted queue a:b"},
+		{cli.ExitNotFound, "queue describe a:b", ""},
+	} {
+		got := in.cli("", strings.Fields(step.args)...)
+		text := strings.Join(strings.Fields(got.stdout+" "+got.stderr), " ")
+		if got.code != step.code || !strings.Contains(text, step.shows) {
+			t.Errorf("%s: %+v; want code %d and %q", step.args, got, step.code, step.shows)
+		}
+	}
+}
