@@ -148,9 +148,16 @@ func TestConsole(t *testing.T) {
 	b.shows("/topics", "There are no topics yet")
 
 	testStrangers(t, c, b)
+	c.CreateTopic("unreplicated", 12, 1, "queue", "true")
 	c.Crash(3)
 	c.Eventually("the console tells of the broker that died", func() error {
 		if _, page := b.ask(http.MethodGet, "/", nil); !strings.Contains(page, "Broker 3 is unreachable.") {
+			return errors.New(page)
+		}
+		return nil
+	})
+	c.Eventually("the queue with a partition on that broker is offline", func() error {
+		if _, page := b.ask(http.MethodGet, "/queue?name=unreplicated", nil); !strings.Contains(page, ">offline<") {
 			return errors.New(page)
 		}
 		return nil

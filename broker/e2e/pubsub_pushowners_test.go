@@ -15,6 +15,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/readers"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -80,6 +81,10 @@ func (p *adasPush) wantPaused(reason string) {
 		p.t.Fatalf("pushed: %t, reason: %q, state: %s", pushed, d.PushPaused, sub.GetState())
 	}
 	p.wantWarning(`push subscription "billing" is paused: ` + d.PushPaused)
+	stops, err := readers.StopsOf(p.t.Context(), p.Broker(1), api.QueueRef{Queue: d.Topic, Subscription: d.Name})
+	if err != nil || len(stops.Entries) != 1 || stops.Entries[0].Stops != readers.StopPushDenied {
+		p.t.Fatalf("its stops are %+v: %v", stops, err)
+	}
 }
 
 func (p *adasPush) wantWarning(prefix string) {

@@ -32,6 +32,8 @@ type queueCounts struct {
 	Age time.Duration // of the oldest message
 }
 
+var unknownCounts = queueCounts{api.QueueCounts{Ready: -1, Locked: -1, Waiting: -1, Later: -1, Dead: -1}, -1}
+
 // Delayed includes the messages that wait for a retry.
 func (c queueCounts) Delayed() int64 { return c.Waiting + c.Later }
 
@@ -39,7 +41,7 @@ func countQueue(ctx context.Context, b Broker, queue api.QueueRef) queueCounts {
 	c, err := b.CountMessages(ctx, queue)
 	switch {
 	case err != nil:
-		return queueCounts{api.QueueCounts{Ready: -1, Locked: -1, Waiting: -1, Later: -1, Dead: -1}, -1}
+		return unknownCounts
 	case c.Oldest.IsZero():
 		return queueCounts{c, -1}
 	}
@@ -61,7 +63,10 @@ func queuesPage(q *request) (any, string, error) {
 	}
 	v.Rows = make([]queueRow, len(refs))
 	eachOf(q.Context(), len(refs), func(ctx context.Context, i int) {
-		v.Rows[i] = queueRow{Name: nameOf(refs[i]), queueCounts: countQueue(ctx, q.broker, refs[i]), Reader: stops[refs[i]]}
+		v.Rows[i] = queueRow{Name: nameOf(refs[i]), queueCounts: unknownCounts, Reader: stops[refs[i]]}
+		if stops[refs[i]].Stops&readers.StopOffline == 0 {
+			v.Rows[i].queueCounts = countQueue(ctx, q.broker, refs[i])
+		}
 	})
 	for i, d := range q.deadLettersOf(refs...) {
 		v.Rows[i].DeadLetters = d

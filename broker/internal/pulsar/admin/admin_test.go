@@ -8,6 +8,9 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 )
 
+// legal has the characters of topic names.
+const legal = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+
 // storedNames is a stored format. An empty value stands for an invalid name.
 var storedNames = map[string]string{
 	"orders": "orders", "persistent://public/default/a.b_x-partition-3": "a.b_x",
@@ -40,7 +43,7 @@ func FuzzNames(f *testing.F) {
 		again, _ := ParseTopic(n.String())
 		topic := n.stored()
 		found, ok := nameOf(topic)
-		if again != n || !ok || found != n.At(-1) || strings.TrimFunc(topic, legal) != "" {
+		if again != n || !ok || found != n.At(-1) || strings.Trim(topic, legal) != "" {
 			t.Fatalf("%v is stored as %q, and returns as %v", n, topic, found)
 		}
 	})
