@@ -41,7 +41,8 @@ var layers = []layer{
 	{"base", []string{internal + "base/...", "broker/rate", "broker/wake", "broker/wire", "broker/kafka/layout"},
 		"proto"},
 	// Contracts are types, interfaces and the logic on top of them. They store nothing.
-	{"contracts", slices.Concat([]string{"broker/api/...", "broker/properties"}, within(internal, features...),
+	{"contracts", slices.Concat([]string{"broker/api/...", "broker/input", "broker/properties"},
+		within(internal, features...),
 		within(internal, "ops/...", "catalog", "base/pool/...", "admin/queueadmin", "load/hotspots", "mq/importedhash",
 			"mq/mqadmin", "mq/selector", "pulsar/stored", "pulsar/wire", "schemas/payloads", "streams/shard",
 			"admin/routes", "tables/settings", "tables/state",

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/flotilla-log/flotilla/broker/input"
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
@@ -117,7 +118,7 @@ func parseTargets(args []string) ([]client.PartitionTarget, error) {
 			return nil, cli.UsageErrorf("%q: %v", arg, err)
 		}
 		t := client.PartitionTarget{TopicPartition: tp, Cancel: brokers == "cancel"}
-		if t.Replicas, err = parseBrokers(brokers); err != nil && !t.Cancel {
+		if t.Replicas, err = input.BrokerIDs(brokers); err != nil && !t.Cancel {
 			return nil, cli.UsageErrorf("%q: %v", arg, err)
 		}
 		out = append(out, t)
@@ -133,18 +134,6 @@ func parsePartition(name string) (client.TopicPartition, error) {
 		return client.TopicPartition{}, cli.UsageErrorf("%q is not TOPIC/PARTITION, such as orders/3", name)
 	}
 	return client.TopicPartition{Topic: name[:slash], Partition: int32(n)}, nil
-}
-
-func parseBrokers(list string) ([]int32, error) {
-	var out []int32
-	for _, s := range strings.Split(list, ",") {
-		id, err := strconv.ParseInt(strings.TrimSpace(s), 10, 32)
-		if err != nil || id < 0 {
-			return nil, fmt.Errorf("%q is not a broker ID", s)
-		}
-		out = append(out, int32(id))
-	}
-	return out, nil
 }
 
 type reassignmentJSON struct {
