@@ -41,6 +41,10 @@ func TestACLExplainNamesResourcesAsAddDoes(t *testing.T) {
 	}
 	for args, want := range map[string]string{
 		"read --topic orders --group billing":   "--topic and --group name two resources",
+		"read --topic orders --vhost shop":      "a virtual host applies only to",
+		"amqp-consume --name a --routing-key b": "a routing key applies only to",
+		"amqp-consume --group billing":          "does not apply to amqp-consume",
+		"alter --resource cluster --name east":  "takes no name",
 		"read --mqtt-topic a --name b":          "--mqtt-topic replaces --resource and --name",
 		"read --group billing --resource topic": "--group replaces --resource and --name",
 	} {

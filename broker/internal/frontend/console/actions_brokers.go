@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/input"
 )
 
 var clusterActions = []action{
@@ -201,12 +202,12 @@ func runElect(ctx context.Context, b Broker, _ form) (string, error) {
 func (f form) move() (api.ReassignPartition, error) {
 	partition, err := f.number("partition")
 	r := api.ReassignPartition{TopicPartition: api.TopicPartition{Topic: f["topic"], Partition: partition}}
-	for s := range strings.SplitSeq(f["replicas"], ",") {
-		id, idErr := strconv.ParseInt(strings.TrimSpace(s), 10, 32)
-		if idErr != nil {
-			return r, api.Errorf(api.CodeInvalidReplicaAssignment,
-				"%q: use comma-separated broker IDs, such as 1,2,3", f["replicas"])
-		}
+	ids, idErr := input.BrokerIDs(f["replicas"])
+	if idErr != nil {
+		return r, api.Errorf(api.CodeInvalidReplicaAssignment,
+			"%q: use comma-separated broker IDs, such as 1,2,3", f["replicas"])
+	}
+	for _, id := range ids {
 		r.Replicas = append(r.Replicas, api.BrokerID(id))
 	}
 	return r, err

@@ -7,7 +7,6 @@ import (
 	"regexp/syntax"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror"
@@ -67,7 +66,7 @@ var mirrorActions = []action{
 				{"force", "force: do not contact the source, and lose the lag"},
 				{"cancel", "cancel a failed switchover"}}, Hint: "To wait, stop the source's producers first."},
 			{Name: "allow-state-loss", Label: "Switch over without the state that the preview lists", Kind: "check"},
-			{Name: "wait", Label: "Seconds to wait", Kind: "number", Optional: true, Hint: "Empty: 60. At most 3,600."},
+			{Name: "wait", Label: "Time to wait", Kind: "text", Optional: true, Hint: "Such as 90s. Empty: 1m. At most 1h."},
 		},
 	},
 	{
@@ -211,12 +210,12 @@ func (f form) promotion() (req mirror.PromoteRequest, words []string, _ error) {
 	} else if mode != "" {
 		return req, nil, api.Errorf(api.CodeInvalidRequest, "there is no mode %q", mode)
 	}
-	seconds, err := f.number("wait")
-	if seconds != 0 {
-		req.Timeout = time.Duration(seconds) * time.Second
-		words = append(words, "--wait", req.Timeout.String())
+	if f["wait"] == "" {
+		return req, words, nil
 	}
-	return req, words, err
+	wait, text, err := f.duration("wait")
+	req.Timeout = wait
+	return req, append(words, "--wait", text), err
 }
 
 func planPromoteMirror(ctx context.Context, b Broker, f form) (plan, error) {

@@ -9,8 +9,8 @@ var queueActions = []action{
 		Fields: []field{
 			queueField, {Name: "partitions", Label: "Partitions", Kind: "number", Optional: true,
 				Hint: "Empty: the cluster's default."},
-			{Name: "lock", Label: "Lock duration in seconds", Kind: "number", Optional: true,
-				Hint: "Unacknowledged messages are redelivered after this time. Empty: 30."},
+			{Name: "lock", Label: "Lock duration", Kind: "text", Optional: true,
+				Hint: "Unacknowledged messages are redelivered after this time, such as 90s or 10m. Empty: 30s."},
 			{Name: "deliveries", Label: "Deliveries", Kind: "number", Optional: true,
 				Hint: "Delivery attempts before a message is dead-lettered. Empty: 5."},
 		},

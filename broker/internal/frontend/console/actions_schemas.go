@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/input"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/proto/schema/subjectname"
 )
@@ -67,13 +68,11 @@ func (f form) schema() (s schemas.Schema, flags []string, _ error) {
 		if line == "" {
 			continue
 		}
-		name, rest, _ := strings.Cut(line, "=")
-		colon := strings.LastIndexByte(rest, ':')
-		version, err := strconv.ParseInt(rest[colon+1:], 10, 32)
-		if name == "" || colon < 1 || err != nil {
-			return s, nil, api.Errorf(api.CodeInvalidRequest, "the reference %q is not NAME=SUBJECT:VERSION", line)
+		ref, err := input.SchemaReference(line)
+		if err != nil {
+			return s, nil, api.Errorf(api.CodeInvalidRequest, "the reference %v", err)
 		}
-		s.References = append(s.References, schemas.Reference{Name: name, Subject: rest[:colon], Version: int32(version)})
+		s.References = append(s.References, schemas.Reference(ref))
 		flags = append(flags, "--reference", line)
 	}
 	return s, flags, f.require("subject", "schema")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -18,7 +19,9 @@ var topicActions = []action{
 		Fields: []field{topicField, {Name: "partitions", Label: "Partitions", Kind: "number", Optional: true,
 			Hint: "Empty: the cluster's default."}, {Name: "replicas", Label: "Replication factor",
 			Kind: "number", Optional: true,
-			Hint: "Empty: 3, or the number of brokers if fewer."}, settingsField},
+			Hint: "Empty: 3, or the number of brokers if fewer."},
+			{Name: "settings", Label: "Settings", Kind: "area", Optional: true,
+				Hint: "KEY=VALUE, one per line, such as retention.ms=3d."}},
 	},
 	{
 		Name: "alter-topic", Group: "Topics", Title: "Change a topic's settings", Button: "Apply changes",
@@ -61,7 +64,10 @@ func (f form) newTopic() (req api.CreateTopicRequest, words []string, err error)
 	if replicas != 0 {
 		words = append(words, "--replication-factor", f["replicas"])
 	}
-	set, _, flags, err := f.settings()
+	set, unset, flags, err := f.settings()
+	if len(unset) > 0 {
+		return req, nil, api.Errorf(api.CodeInvalidRequest, "%s has no value: give it one, or leave it out", unset[0])
+	}
 	req.Settings = set
 	return req, append(words, flags...), err
 }
@@ -110,11 +116,16 @@ func planAlter(ctx context.Context, b Broker, f form) (plan, error) {
 		table:   table{Heads: []string{"Setting", "Now", "Then"}},
 		Command: command(append([]string{"topic", "alter", f["topic"]}, flags...)...)}
 	for _, s := range before.Settings {
-		if v, ok := set[s.Key]; ok && v != s.Value {
+		// Setting the default's value is a change too: the topic no longer follows the default.
+		if v, ok := set[s.Key]; ok && (v != s.Value || s.Source != api.SourceTopic) {
 			p.row(s.Key, s.Value, v)
 		} else if slices.Contains(unset, s.Key) && s.Source == api.SourceTopic {
 			p.row(s.Key, s.Value, "the default")
 		}
+		delete(set, s.Key)
+	}
+	for _, key := range slices.Sorted(maps.Keys(set)) { // a topic lists a tag only once it is set
+		p.row(key, "–", set[key])
 	}
 	p.Nothing = len(p.Rows) == 0
 	return p, nil

@@ -5,8 +5,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/input"
 	parseunits "github.com/flotilla-log/flotilla/proto/units"
 )
 
@@ -141,31 +143,53 @@ func (f form) number(name string) (int32, error) {
 	return int32(n), nil
 }
 
-func (f form) broker() (api.BrokerID, error) {
-	n, err := f.number("broker")
-	if err == nil && f["broker"] == "" {
-		err = api.Errorf(api.CodeInvalidRequest, "a broker ID is required: see the Cluster page")
+// duration is the value of a field, and its text for a command. A number without a unit is in seconds.
+func (f form) duration(name string) (d time.Duration, text string, err error) {
+	text = f[name]
+	if _, err := strconv.ParseInt(text, 10, 64); err == nil {
+		text += "s"
 	}
-	return api.BrokerID(n), err
+	d, err = parseunits.ParseDuration(text)
+	if err != nil {
+		return 0, "", api.Errorf(api.CodeInvalidRequest, "%s: %v", name, err)
+	}
+	return d, text, nil
+}
+
+func (f form) broker() (api.BrokerID, error) {
+	if f["broker"] == "" {
+		return 0, api.Errorf(api.CodeInvalidRequest, "a broker ID is required: see the Cluster page")
+	}
+	id, err := input.BrokerID(f["broker"])
+	if err != nil {
+		return 0, api.Errorf(api.CodeInvalidRequest, "%v", err)
+	}
+	return api.BrokerID(id), nil
 }
 
 // settings are lines of KEY=VALUE. Those without a value go back to their defaults.
 func (f form) settings() (set map[string]string, unset []string, flags []string, err error) {
-	set = map[string]string{}
+	var pairs []string
 	for line := range strings.Lines(f["settings"]) {
-		if line = strings.TrimSpace(line); line == "" {
-			continue
+		line = strings.TrimSpace(line)
+		if key, value, ok := strings.Cut(line, "="); ok {
+			line = strings.TrimSpace(key) + "=" + strings.TrimSpace(value)
 		}
-		key, value, ok := strings.Cut(line, "=")
-		key, value = strings.TrimSpace(key), strings.TrimSpace(value)
-		switch {
-		case !ok:
-			return nil, nil, nil, api.Errorf(api.CodeInvalidRequest,
-				"%q: write KEY=VALUE, one per line; KEY= restores the default", line)
-		case value == "":
-			unset, flags = append(unset, key), append(flags, "--unset", key)
-		default:
-			set[key], flags = value, append(flags, "--set", key+"="+value)
+		if line != "" {
+			pairs = append(pairs, line)
+		}
+	}
+	set, err = input.Settings(pairs)
+	if err != nil {
+		return nil, nil, nil, api.Errorf(api.CodeInvalidRequest, "%v", err)
+	}
+	for _, pair := range pairs {
+		if key, value, _ := strings.Cut(pair, "="); value == "" {
+			delete(set, key)
+			unset = append(unset, key)
+			flags = append(flags, "--unset", key)
+		} else {
+			flags = append(flags, "--set", pair)
 		}
 	}
 	return set, unset, flags, nil
@@ -222,7 +246,7 @@ var (
 	brokerField   = field{Name: "broker", Label: "Broker", Kind: "number"}
 	settingsField = field{
 		Name: "settings", Label: "Settings", Kind: "area", Optional: true,
-		Hint: "KEY=VALUE, one per line, such as retention.ms=86400000. KEY= restores the default.",
+		Hint: "KEY=VALUE, one per line, such as retention.ms=3d. KEY= restores the default.",
 	}
 )
 

@@ -98,10 +98,15 @@ func doPage(q *request) (any, string, error) {
 	if q.FormValue("plan") == "" && len(a.Fields) > 0 {
 		return v, a.Title, nil
 	}
+	if err := a.refuseUnused(v.Form); err != nil {
+		v.Refused = err.Error()
+		return v, a.Title, nil
+	}
 	p, err := a.plan(q.Context(), q.broker, v.Form)
 	if err != nil {
 		v.Refused, v.Why = err.Error(), whyLink(err)
 	} else {
+		p.Notes = append(p.Notes, v.Form.timeNotes()...)
 		v.Plan = &p
 	}
 	return v, a.Title, nil
@@ -142,6 +147,9 @@ func perform(q *request) (string, error) {
 }
 
 func (a *action) perform(q *request, f form) (next string, err error) {
+	if err := a.refuseUnused(f); err != nil {
+		return "", err
+	}
 	if err := a.checkUnchanged(q, f); err != nil {
 		return "", err
 	}

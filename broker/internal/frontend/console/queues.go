@@ -190,13 +190,13 @@ func (f form) newQueue() (topics [2]api.CreateTopicRequest, words []string, err 
 		words = append(words, "--partitions", f["partitions"])
 	}
 	set := map[string]string{"queue": "true", "queue.dead.letter.topic": name + deadSuffix}
-	lock, err := f.number("lock")
-	if err != nil {
-		return topics, nil, err
-	}
-	if lock != 0 {
-		set["queue.lock.ms"] = strconv.FormatInt(int64(lock)*1000, 10)
-		words = append(words, "--lock", f["lock"]+"s")
+	if f["lock"] != "" {
+		lock, text, err := f.duration("lock")
+		if err != nil {
+			return topics, nil, err
+		}
+		set["queue.lock.ms"] = strconv.FormatInt(lock.Milliseconds(), 10)
+		words = append(words, "--lock", text)
 	}
 	if n := f["deliveries"]; n != "" {
 		set["queue.max.deliveries"] = n

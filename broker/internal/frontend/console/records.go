@@ -46,6 +46,7 @@ type recordsView struct {
 	Partitions int
 	Partition  string // empty: all
 	From, At   string
+	StartNote  string // says how From, At and Live were understood
 	Find       string
 	Live       bool
 	Rows       []recordRow
@@ -111,8 +112,8 @@ func recordsPage(q *request) (any, string, error) {
 		}
 		v.Topics, v.Partitions = append(v.Topics, v.Topic), int(n)
 	}
-	if v.Live {
-		v.From, v.At = "newest", ""
+	if err := v.chooseStart(q.FormValue("shown-from"), q.FormValue("shown-at")); err != nil {
+		return nil, "", err
 	}
 	v.Command = consumeCommand(v)
 	return v, v.Topic, v.browse(q)
@@ -249,7 +250,7 @@ func (s *scan) run(ctx context.Context, from, at string) error {
 		return s.backwards(ctx, start.Offset)
 	case "offset":
 		n, err := strconv.ParseInt(at, 10, 64)
-		if err != nil {
+		if err != nil || n < 0 {
 			return api.Errorf(api.CodeInvalidRequest, "%q is not an offset: use a number, 0 or greater", at)
 		}
 		return s.forwards(ctx, min(max(record.Offset(n), start.Offset), end.Offset), end.Offset)

@@ -22,7 +22,7 @@ var whyFields = []field{
 		option{decisions.MQTTPublish, "MQTT: publish to a topic"},
 		option{decisions.MQTTSubscribe, "MQTT: subscribe to a filter"},
 		option{decisions.RabbitMQAdmin, "RabbitMQ: manage users and virtual hosts"})},
-	{Name: "resource", Label: "Resource type", Kind: "choice", Options: aclResources, Hint: "A task ignores it."},
+	{Name: "resource", Label: "Resource type", Kind: "choice", Options: aclResources, Hint: "Not for a task."},
 	{Name: "name", Label: "Name", Kind: "exact", Optional: true, Hint: "Of the resource, queue, exchange or MQTT topic."},
 	{Name: "vhost", Label: "Virtual host", Kind: "text", Optional: true, Hint: "For AMQP. Empty: the default one."},
 	{Name: "routing-key", Label: "Routing key", Kind: "exact", Optional: true, Hint: "For publishing to an exchange."},
