@@ -37,6 +37,7 @@ Disk and CPU usage are read from /proc, so they cover local brokers only. Pass t
 // benchOptions are shared by the benchmarks.
 type benchOptions struct {
 	app         *cli.App
+	flags       *pflag.FlagSet
 	partitions  int32
 	replication int32
 	settings    []string
@@ -58,6 +59,7 @@ type benchOptions struct {
 }
 
 func (o *benchOptions) registerCommon(fs *pflag.FlagSet) {
+	o.flags = fs
 	fs.StringVar(&o.protocol, "protocol", protocolGRPC, "client protocol: grpc or kafka")
 	fs.StringSliceVar(&o.brokerPIDs, "broker-pids", nil, "process IDs of the brokers on this machine, or auto")
 	fs.StringVar(&o.cpuProfile, "cpuprofile", "", "write a CPU profile of this command to a file, for go tool pprof")
@@ -74,7 +76,8 @@ func (o *benchOptions) registerTopic(fs *pflag.FlagSet) {
 func (o *benchOptions) registerLoad(fs *pflag.FlagSet) {
 	o.recordBytes, o.batchBytes, o.buffer = 1<<10, 256<<10, 64<<20
 	fs.Int64Var(&o.records, "records", 0, "stop after this many records; 0: after --duration")
-	fs.DurationVar(&o.duration, "duration", 10*time.Second, "stop after this long")
+	fs.DurationVar(&o.duration, "duration", 10*time.Second,
+		"stop after this long; the default does not apply with --records")
 	fs.Var(&o.recordBytes, "record-bytes", "size of a record's value")
 	fs.Int64Var(&o.keys, "keys", 0,
 		"number of distinct random keys (compacted topics require keys); 0: no keys")
@@ -90,6 +93,9 @@ func (o *benchOptions) validateCommon() (err error) {
 	if o.protocol != protocolGRPC && o.protocol != protocolKafka {
 		return cli.UsageErrorf("--protocol %q: use %s or %s", o.protocol, protocolGRPC, protocolKafka)
 	}
+	if o.records < 0 {
+		return cli.UsageErrorf("--records is %d: it must not be negative", o.records)
+	}
 	o.pids, err = parsePIDs(o.brokerPIDs)
 	return err
 }
@@ -99,8 +105,6 @@ func (o *benchOptions) validateLoad() error {
 		return err
 	}
 	switch {
-	case o.records < 0:
-		return cli.UsageErrorf("--records is %d: it must not be negative", o.records)
 	case o.records == 0 && o.duration <= 0:
 		return cli.UsageErrorf("--duration is %s: it must be more than 0", o.duration)
 	case o.recordBytes < benchHeaderBytes:
@@ -256,6 +260,9 @@ func withBenchTopic(ctx context.Context, c *client.Client, topic string, o *benc
 	_, err = c.Admin().CreateTopic(ctx,
 		client.TopicSpec{Name: topic, Partitions: o.partitions, ReplicationFactor: o.replication, Settings: settings})
 	if errors.Is(err, client.CodeTopicAlreadyExists) {
+		if err := o.checkExisting(ctx, c, topic, settings); err != nil {
+			return err
+		}
 		return f()
 	}
 	if err != nil {

@@ -154,9 +154,10 @@ func newLoad(ctx context.Context, c *client.Client, topic string, o *benchOption
 func (l *load) send(ctx context.Context) error {
 	start := time.Now()
 	end := start.Add(l.options.duration)
+	timed := l.options.records == 0 || l.options.duration > 0 && l.options.flags.Changed("duration")
 	err := schedule{start: start, rate: l.options.rate, sleep: precise.Sleep}.run(ctx,
 		func(i int64, meant time.Time) bool {
-			if l.options.records > 0 && i >= l.options.records || l.options.records == 0 && !meant.Before(end) ||
+			if l.options.records > 0 && i >= l.options.records || timed && !meant.Before(end) ||
 				l.failed.Load() > 0 {
 				return false
 			}
@@ -417,6 +418,9 @@ func drain(ctx context.Context, source recordcmd.RecordSource, report *BenchRepo
 		records, err := source.Poll(ctx)
 		if err != nil {
 			return err
+		}
+		if limit > 0 {
+			records = records[:min(int64(len(records)), limit-report.Records)]
 		}
 		for _, r := range records {
 			report.Records++
