@@ -63,6 +63,9 @@ func (m *markdown) command(cmd *cobra.Command) {
 	if !cmd.HasSubCommands() {
 		m.fenced("text", cmd.UseLine())
 	}
+	if len(cmd.Aliases) > 0 {
+		m.block("Aliases: `" + strings.Join(cmd.Aliases, "`, `") + "`.")
+	}
 	for paragraph := range strings.SplitSeq(strings.TrimSuffix(cmd.Long, cli.ExitCodesHint), "\n\n") {
 		if strings.Contains("\n"+paragraph, "\n  ") {
 			m.fenced("text", paragraph)

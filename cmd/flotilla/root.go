@@ -27,39 +27,16 @@ import (
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/topiccmd"
 )
 
-const rootLong = `Flotilla is a durable, ordered, replayable log: every partition is a Raft group, and an acknowledged
-record is on the disks of a quorum.
-
-Flags take precedence over environment variables, which take precedence over the configuration file.
-A profile supplies the connection options that none of these sets (see 'flotilla profile').
-An option can be written in three forms:
-
-  command line    flotilla topic create orders --partitions 12
-  environment     FLOTILLA_TOPIC_CREATE_PARTITIONS=12
-  file            topic:
-                    create:
-                      partitions: 12
-
-Select the file with --config or FLOTILLA_CONFIG. Its extension determines the format: YAML, TOML or
-JSON. Unknown keys and unknown FLOTILLA_* variables are errors. Destructive options, such as --yes
-and --execute, are accepted only on the command line.
-
-Values with units, also in --set (retention.ms=7d, retention.bytes=10GB):
-
-  duration    500ms, 90s, 1h30m, 2d, 1w
-  size        1048576, 10GB (powers of 1000), 64MiB (powers of 1024)
-  time        2026-01-31, '2026-01-31 15:04' (UTC), 2026-01-31T15:04:05+01:00, -1h, Unix milliseconds
-
-` + cli.ExitCodesHelp
-
 // run is the program without the process: it parses args, does what they say and returns the exit code.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	a := &cli.App{Stdin: stdin, Stdout: stdout, Stderr: stderr, Version: buildVersion().Version}
+	commandCtx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	a := &cli.App{Stdin: stdin, Stdout: stdout, Stderr: stderr, Version: buildVersion().Version, Cancel: cancel}
 	root := rootCommand(a)
 	root.SetArgs(args)
 	root.SetIn(stdin)
 	root.SetErr(stderr)
-	cmd, err := root.ExecuteContextC(ctx)
+	cmd, err := root.ExecuteContextC(commandCtx)
 	if err == nil {
 		return cli.ExitOK
 	}
@@ -96,7 +73,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "flotilla",
 		Short: "A Raft-replicated distributed log",
-		Long:  rootLong,
+		Long:  introduction + "\n\n" + optionsHelp + "\n\n" + cli.ExitCodesHelp,
 		Example: "  flotilla dev --dir ./flotilla-data\n  flotilla topic create orders --partitions 12\n  echo " +
 			"'hello' | flotilla produce orders\n  flotilla consume orders --from earliest --until end",
 		SilenceErrors: true,
@@ -119,7 +96,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 	pf.DurationVar(&a.Timeout, "timeout", 30*time.Second, "request timeout")
 	pf.StringVarP(&a.Output, "output", "o", cli.OutputText, "output format: text or json")
 	pf.StringVar(&a.Config, "config", "", "configuration file (.yaml, .toml or .json)")
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return cli.WithCode(cli.ExitUsage, err) })
+	root.SetFlagErrorFunc(cli.FlagError)
 	root.AddCommand(
 		clustercmd.HealthCommand(a),
 		topiccmd.TopicCommand(a), recordcmd.ProduceCommand(a), recordcmd.ConsumeCommand(a), recordcmd.GetCommand(a),
@@ -144,6 +121,8 @@ func rootCommand(a *cli.App) *cobra.Command {
 	root.InitDefaultCompletionCmd("completion")
 	cli.ExtendDurations(root)
 	a.RegisterProfileFlag(root)
+	addSpellings(root)
 	cli.Finish(root)
+	setHelp(root)
 	return root
 }

@@ -57,7 +57,7 @@ func testRedrive(s suite) {
 		}
 		return list
 	}
-	s.redrive("mails.failed", client.RedriveOptions{Messages: at(2, 9)}, 0, "no message at 0:9")
+	s.redrive("mails.failed", client.RedriveOptions{Messages: at(2, 9)}, 0, "no message at 0@9")
 	s.redrive("mails.failed", client.RedriveOptions{Messages: at(2)}, 1, "")
 	s.redrive("mails.failed", client.RedriveOptions{Messages: at(1), To: "missing"}, 0, "does not exist")
 	s.c.CreateTopic("mails.archive", 2, 3)

@@ -65,18 +65,18 @@ func testSharedDeadLetterQueue(s suite) {
 	root.shows("/queue?name=letters-b", ">2 dead letters<")
 	root.shows("/queues?find=letters-dead", "dead-letter queue of 2 sources")
 	root.shows("/queue?name=letters-dead", "is a dead-letter queue of", "name=letters-a", "name=letters-b",
-		"messages=0%3A2", "!queue receive")
+		"messages=0%402", "!queue receive")
 
 	viewer := s.user("letters-viewer", allow(api.OpDescribe, api.ResourceTopic, "letters-a"),
 		allow(api.OpDescribe, api.ResourceTopic, "letters-dead"))
 	viewer.shows("/queue?name=letters-a", "cannot be read", "!1 dead letter")
 	viewer.shows("/queue?name=letters-dead", "name=letters-a", "!letters-b")
 
-	root.shows(preview("redrive", "queue", "letters-dead", "messages", "0:9"), "has no message at 0:9")
-	root.shows(preview("redrive", "queue", "letters-dead", "messages", "9"), "is not PARTITION:OFFSET")
+	root.shows(preview("redrive", "queue", "letters-dead", "messages", "0:9"), "has no message at 0@9")
+	root.shows(preview("redrive", "queue", "letters-dead", "messages", "9"), "is not PARTITION@OFFSET")
 	one := []string{"queue", "letters-dead", "messages", "0:2", "to", "letters-manual"}
 	root.shows(preview("redrive", one...), "Redrives 1 message of queue letters-dead to letters-manual",
-		"flotilla queue redrive letters-dead --to letters-manual --message 0:2")
+		"flotilla queue redrive letters-dead --to letters-manual --message 0@2")
 	root.does("redrive", one...)
 	s.awaitDeadLetters(cl.Queue("letters-b"), "letters-dead", 1)
 	s.awaitDeadLetters(cl.Queue("letters-a"), "letters-dead", 1)

@@ -46,7 +46,7 @@ func testTables(s suite) {
 	root.does("resume-table", "topic", "lake-orders")
 	root.shows(page, "pause-table", "!resume-table")
 	root.shows(preview("drop-table", "topic", "lake-orders"), "with 1 row", "A new table then begins",
-		"flotilla table drop lake-orders")
+		"flotilla table delete lake-orders")
 
 	s.user("lake-viewer", allow(api.OpDescribe, api.ResourceTopic, "lake-orders")).shows("/topic?name=lake-orders", page)
 	outsider := s.user("lake-outsider")

@@ -175,7 +175,7 @@ func (p *tab) records(c *cluster) {
 	p.click("Preview")
 	p.sees("Appends this record to partition 4")
 	p.click("Produce")
-	p.sees(`{"by":"hand"}`, "4 : 0")
+	p.sees(`{"by":"hand"}`, "4@0")
 	c.kafka.AddConsumePartitions(map[string]map[int32]kgo.Offset{"orders": {4: kgo.NewOffset().AtStart()}})
 	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
 	defer cancel()

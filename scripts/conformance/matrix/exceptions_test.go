@@ -57,7 +57,7 @@ var exceptions = []exception{
 
 	{operation: "Recreate", states: subjects, refusal: errNoTopic.Error(), reason: noTopic},
 	{operation: "Recreate", states: "iceberg-table", loss: "belongs to an earlier topic",
-		reason: "The table outlasts its topic, and stops. `flotilla table drop` begins a new one"},
+		reason: "The table outlasts its topic, and stops. `flotilla table delete` begins a new one"},
 
 	{operation: "Restore a cluster", states: "kafka-sequences", loss: "wrong offset of a repeated batch",
 		reason: "Producer sessions begin anew, so a batch that is repeated across the restore is stored twice"},

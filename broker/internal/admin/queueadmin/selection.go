@@ -31,7 +31,7 @@ func (r *Redrive) choose(ctx context.Context, resumed bool) error {
 		case held:
 			r.chosen[p] = true
 		case !resumed:
-			return api.Errorf(api.CodePolicyViolation, "queue %s has no message at %d:%d", r.req.From.Queue, p.Partition,
+			return api.Errorf(api.CodePolicyViolation, "queue %s has no message at %d@%d", r.req.From.Queue, p.Partition,
 				p.Offset)
 		}
 	}

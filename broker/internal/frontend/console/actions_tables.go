@@ -24,7 +24,7 @@ var tableActions = []action{
 	},
 	{
 		Name: "drop-table", Group: "Tables", Title: "Drop a table", Button: "Drop table", Danger: true,
-		Does: "table drop", plan: planDropTable, run: runDropTable,
+		Does: "table delete", plan: planDropTable, run: runDropTable,
 		About:  "Removes an Iceberg table from its catalog, and deletes its files. The topic and its records stay.",
 		Fields: []field{topicField, {Name: "keep-files", Label: "Keep the files", Kind: "check", Optional: true}},
 	},
@@ -100,7 +100,7 @@ func planDropTable(ctx context.Context, b Broker, f form) (plan, error) {
 	if err != nil {
 		return plan{}, err
 	}
-	words := append([]string{"table", "drop", t.Topic}, f.switches("keep-files")...)
+	words := append([]string{"table", "delete", t.Topic}, f.switches("keep-files")...)
 	p := plan{Command: command(words...), State: fmt.Sprint(t.Location, topicIDs(b, t.Topic))}
 	verb := "deletes"
 	if f.isChecked("keep-files") {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/admin/queueadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/record"
+	parseunits "github.com/flotilla-log/flotilla/proto/units"
 )
 
 const (
@@ -83,16 +83,14 @@ func (f form) redrive() (req queueadmin.RedriveRequest, words []string, _ error)
 	}
 	items := func(name string) []string { return strings.Fields(strings.ReplaceAll(f[name], ",", " ")) }
 	for _, text := range items("messages") {
-		before, after, _ := strings.Cut(text, ":")
-		partition, badPartition := strconv.ParseUint(before, 10, 31)
-		offset, badOffset := strconv.ParseUint(after, 10, 63)
-		if badPartition != nil || badOffset != nil {
-			return req, nil, api.Errorf(api.CodeInvalidRequest, "%.100q is not PARTITION:OFFSET, such as 0:17", text)
+		partition, offset, err := parseunits.ParsePosition(text)
+		if err != nil {
+			return req, nil, api.Errorf(api.CodeInvalidRequest, "%w", err)
 		}
-		at := queueadmin.Position{Partition: int32(partition), Offset: record.Offset(offset)}
+		at := queueadmin.Position{Partition: partition, Offset: record.Offset(offset)}
 		if len(req.Chosen) <= queueadmin.ChosenMax && !slices.Contains(req.Chosen, at) { // NewRedrive refuses too many
 			req.Chosen = append(req.Chosen, at)
-			words = append(words, "--message", text)
+			words = append(words, "--message", fmt.Sprintf("%d@%d", partition, offset))
 		}
 	}
 	req.Allowed = items("allow")

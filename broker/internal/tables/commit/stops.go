@@ -20,7 +20,7 @@ func (s *stop) Error() string { return s.reason }
 func stopf(format string, args ...any) *stop { return &stop{reason: fmt.Sprintf(format, args...)} }
 
 const (
-	orDrop     = "To begin a new table instead, run `flotilla table drop`."
+	orDrop     = "To begin a new table instead, run `flotilla table delete`."
 	orRename   = "To use another name instead, set " + settings.TableNameKey + "."
 	thenResume = "and then run `flotilla table resume`. " + orDrop
 )
@@ -63,7 +63,7 @@ func stopForeign(p *progress, src *Source) error {
 	}
 	if p.ClusterID == src.ClusterID {
 		return stopf("The table has the records of an earlier topic of this name, with the ID %s. To begin a new "+
-			"table, drop or rename that one in the catalog, and then run `flotilla table drop`. %s",
+			"table, drop or rename that one in the catalog, and then run `flotilla table delete`. %s",
 			p.TopicID, orRename)
 	}
 	return stopf("The cluster %.64s has written the table, from a topic with the ID %s. If this topic is a copy of "+
@@ -74,7 +74,7 @@ func stopForeign(p *progress, src *Source) error {
 func stopUnknownStart() error {
 	return stopf("The table replaces that of another cluster. The topic has %[1]s=latest, and this cluster does not "+
 		"know which records that table has left out. To include all records, set %[1]s=earliest, and then run "+
-		"`flotilla table resume`. To leave out all that the topic has by then, run `flotilla table drop`.",
+		"`flotilla table resume`. To leave out all that the topic has by then, run `flotilla table delete`.",
 		settings.StartKey)
 }
 
@@ -91,7 +91,7 @@ func stopRolledBack(sequence int64) error {
 
 func stopMismatch(r *convert.Range) error {
 	s := stopf("The table does not match partition %d: %.512s. A restore or a recovery has changed the log, and going "+
-		"on could skip or repeat records. To begin a new table, run `flotilla table drop`. If the log has these "+
+		"on could skip or repeat records. To begin a new table, run `flotilla table delete`. If the log has these "+
 		"records again, run `flotilla table resume`.", r.Partition, r.Mismatch)
 	s.own = true
 	return s

@@ -90,7 +90,7 @@ func (v *view) nameWarning() string {
 	switch {
 	case v.isRenamed():
 		return fmt.Sprintf("the table keeps the name %q with which it was created: to apply %s, begin a new table "+
-			"with %s", externalName(v.name, v.table.Name), settings.TableNameKey, v.command("drop"))
+			"with %s", externalName(v.name, v.table.Name), settings.TableNameKey, v.command("delete"))
 	case !v.external && settings.Name(v.topic.Settings) != "":
 		return settings.TableNameKey + " has no effect in the built-in catalog"
 	}

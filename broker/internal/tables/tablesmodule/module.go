@@ -157,7 +157,7 @@ func (m *Module) CheckTenantDeletion(ctx context.Context, k tenancy.Key) error {
 		}
 		if e.Value.Exists() {
 			return api.Errorf(api.CodePolicyViolation, "tenant %q still has Iceberg tables, including %q: drop them "+
-				"with 'flotilla table drop', or force the deletion", k.Name(), tenancy.Local(o.Name))
+				"with 'flotilla table delete', or force the deletion", k.Name(), tenancy.Local(o.Name))
 		}
 	}
 	return nil

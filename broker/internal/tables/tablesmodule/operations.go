@@ -176,7 +176,7 @@ func (m *Module) checkStillInCatalog(ctx context.Context, v *view) error {
 	}
 	t, err := m.loadExternal(ctx, v)
 	if errors.Is(err, format.ErrNoTable) || err == nil && t.Metadata.UUID != v.table.TableUUID {
-		return v.refuseResume("the catalog no longer has it: begin a new one with " + v.command("drop"))
+		return v.refuseResume("the catalog no longer has it: begin a new one with " + v.command("delete"))
 	}
 	return nil
 }

@@ -145,17 +145,17 @@ func (v *view) conflict() string {
 		return ""
 	case t.External && !v.external:
 		return "the table is in an external catalog, and the broker now uses the built-in one: restore " +
-			"--iceberg-catalog and resume the table, or begin a new one with " + v.command("drop")
+			"--iceberg-catalog and resume the table, or begin a new one with " + v.command("delete")
 	case !t.External && v.external:
 		return "the table is in the built-in catalog, and the broker now uses an external one: remove " +
-			"--iceberg-catalog and resume the table, or begin a new one with " + v.command("drop")
+			"--iceberg-catalog and resume the table, or begin a new one with " + v.command("delete")
 	case !v.isOfTopic():
 		return fmt.Sprintf("the table at %s belongs to an earlier topic of this name, whose offsets mean nothing in "+
-			"this one: begin a new table with %s, which can keep the old files", t.Location, v.command("drop"))
+			"this one: begin a new table with %s, which can keep the old files", t.Location, v.command("delete"))
 	case !t.External && v.parent != "" && !isBelow(v.parent, t.Location):
 		return fmt.Sprintf("the table was written at %s, and its metadata has absolute paths, but the object store's "+
 			"tables are now at %s: move the store back and resume the table, or begin a new one with %s",
-			t.Location, v.parent, v.command("drop"))
+			t.Location, v.parent, v.command("delete"))
 	}
 	return ""
 }
@@ -168,7 +168,7 @@ func (v *view) reasonRestored() string {
 func (v *view) reasonIncomplete() string {
 	return fmt.Sprintf("the table at %s belongs to another cluster, and a new one could lack records that "+
 		"retention or compaction has removed from the log: copy the old rows if you need them, and begin a new table "+
-		"with %s", v.table.Replaces, v.command("drop"))
+		"with %s", v.table.Replaces, v.command("delete"))
 }
 
 // command has the topic's stored name. Without the tenant's prefix, an operator's command would reach the default
@@ -179,7 +179,7 @@ func (v *view) command(verb string) string {
 
 // qualifyCommands gives the commands in a text of the object their tenant's prefix back.
 func (v *view) qualifyCommands(text string) string {
-	for _, verb := range []string{"drop", "resume"} {
+	for _, verb := range []string{"delete", "resume", "drop"} { // older releases stored texts with drop
 		text = strings.ReplaceAll(text, tenancy.Of(v.name).LocalText(v.command(verb)), v.command(verb))
 	}
 	return text

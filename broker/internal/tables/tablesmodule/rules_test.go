@@ -181,7 +181,7 @@ func TestTableOutlastsModeOffAndItsTopic(t *testing.T) {
 
 	w.createTopic(2)
 	w.settle()
-	w.expect(tables.Stopped, "earlier topic", "flotilla table drop orders")
+	w.expect(tables.Stopped, "earlier topic", "flotilla table delete orders")
 	w.expectNoResume()
 	w.drop()
 	w.expect(tables.Starting)
@@ -330,7 +330,7 @@ func TestRestoredBuiltinTable(t *testing.T) {
 		}
 		w.settle()
 		if trimmed {
-			w.expect(tables.Stopped, "s3://bucket/a/tables/_/uuid", metadataFile, "flotilla table drop")
+			w.expect(tables.Stopped, "s3://bucket/a/tables/_/uuid", metadataFile, "flotilla table delete")
 			w.expectNoResume()
 			w.drop()
 		}
@@ -542,10 +542,10 @@ func TestCommandsNameATenantsTableForOperators(t *testing.T) {
 	}
 	described := (&Module{}).describe(w.view(), tenancy.Default)
 	for _, text := range []string{err.Error(), described.Reason, w.view().warning()} {
-		if !strings.Contains(text, "'flotilla table drop "+w.base.name+"'") {
+		if !strings.Contains(text, "'flotilla table delete "+w.base.name+"'") {
 			t.Errorf("an operator gets %q", text)
 		}
-		if local := tenant.LocalText(text); !strings.Contains(local, "'flotilla table drop orders'") {
+		if local := tenant.LocalText(text); !strings.Contains(local, "'flotilla table delete orders'") {
 			t.Errorf("the tenant gets %q", local)
 		}
 	}

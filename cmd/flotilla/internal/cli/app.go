@@ -14,6 +14,8 @@ type App struct {
 	Stdout, Stderr io.Writer
 	// Version is the release of the binary.
 	Version string
+	// Cancel ends the context of the running command. It may be nil.
+	Cancel func()
 
 	Brokers []string
 	TLSDir  string
@@ -50,10 +52,28 @@ func (a *App) Prepare(cmd *cobra.Command) error {
 		a.Output = OutputText
 		return UsageErrorf("unknown output format %q: use %s", got, orList(formats))
 	}
+	if target := Canonical(cmd); target != cmd {
+		if err := BorrowSettings(cmd, target, Environ()); err != nil {
+			return WithCode(ExitUsage, err)
+		}
+	}
 	if a.Timeout <= 0 {
 		return UsageErrorf("--timeout is %s: it must be more than 0", a.Timeout)
 	}
 	return a.applyProfile(cmd)
+}
+
+// AnnotationSameAs marks a hidden spelling. Its value is the full path of the command that it stands for.
+const AnnotationSameAs = "flotilla_same_as"
+
+// Canonical returns the command that a hidden spelling stands for, or else cmd.
+func Canonical(cmd *cobra.Command) *cobra.Command {
+	path := strings.Fields(cmd.Annotations[AnnotationSameAs])
+	if len(path) == 0 {
+		return cmd
+	}
+	target, _, _ := cmd.Root().Find(path[1:]) // the command exists
+	return target
 }
 
 func IsCompletion(cmd *cobra.Command) bool {
@@ -73,23 +93,10 @@ func GroupOf(cmd *cobra.Command, subs ...*cobra.Command) *cobra.Command {
 		if len(args) == 0 {
 			return cmd.Help()
 		}
-		return unknownCommand(cmd, args[0])
+		return unknownCommand(cmd, args)
 	}
 	cmd.AddCommand(subs...)
 	return cmd
-}
-
-func unknownCommand(parent *cobra.Command, name string) error {
-	var names []string
-	for _, sub := range parent.Commands() {
-		if sub.IsAvailableCommand() {
-			names = append(names, sub.Name())
-		}
-	}
-	if near := nearest(name, names); near != "" {
-		return UsageErrorf("unknown command %q for %q: did you mean %q?", name, parent.CommandPath(), near)
-	}
-	return UsageErrorf("unknown command %q for %q", name, parent.CommandPath())
 }
 
 func NoArgs(cmd *cobra.Command, args []string) error {
@@ -97,7 +104,7 @@ func NoArgs(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	if cmd.HasSubCommands() {
-		return unknownCommand(cmd, args[0])
+		return unknownCommand(cmd, args)
 	}
 	return UsageErrorf("%s takes no arguments, got %q", cmd.CommandPath(), args[0])
 }
@@ -126,7 +133,7 @@ func AtLeastArgs(names ...string) cobra.PositionalArgs {
 	}
 }
 
-const ExitCodesHint = "\n\nExit codes are listed by 'flotilla --help'."
+const ExitCodesHint = "\n\nExit codes are listed by 'flotilla help exit-codes'."
 
 // Finish completes the help of every command: a long text where there was only a short one, and where to read about
 // exit codes.

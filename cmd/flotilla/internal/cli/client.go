@@ -20,12 +20,19 @@ func (a *App) WithClient(f func(c *client.Client) error, opts ...client.Option) 
 			return UsageErrorf("--brokers has an empty address")
 		}
 	}
-	opts = append([]client.Option{client.WithClientID("flotilla-cli")}, opts...)
+	if err := a.checkLogin(); err != nil {
+		return err
+	}
+	contact := newFirstContact(a)
+	opts = append([]client.Option{client.WithClientID("flotilla-cli"), contact.option()}, opts...)
 	c, err := a.Settings().New(opts...)
+	if err != nil && a.User != "" {
+		return WrapOption("--user and --password-file", err)
+	}
 	if err != nil {
 		return WithCode(ExitUsage, err)
 	}
-	err = f(c)
+	err = a.explainLogin(contact.during(func() error { return f(c) }))
 	if closeErr := c.Close(); err == nil {
 		err = closeErr
 	}

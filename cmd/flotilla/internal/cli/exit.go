@@ -18,7 +18,7 @@ const (
 	ExitUsage       = 2 // a flag, argument, variable or configuration key is wrong; nothing was done
 	ExitNotFound    = 3 // the topic, partition, group or broker named does not exist
 	ExitUnavailable = 4 // no broker could be reached, or none could answer in time; trying again may help
-	ExitRefused     = 5 // the cluster's state forbids it: it exists already, the group has members, fenced, wrong offset
+	ExitRefused     = 5 // a login or permission is denied, or the state forbids it: it exists already, fenced, ...
 	ExitBadData     = 6 // damage was found in a log, or input lines were rejected
 	ExitUnhealthy   = 7 // the question was answered, and the answer is: not healthy
 	ExitInterrupted = 130
@@ -87,6 +87,7 @@ var exitByCode = map[client.Code]int{
 	client.CodeNoKeyIndex:               ExitUsage,
 	client.CodeUnknownUser:              ExitNotFound,
 	client.CodeUnknownBroker:            ExitNotFound,
+	client.CodeAuthenticationFailed:     ExitRefused,
 	client.CodeTopicNotAuthorized:       ExitRefused,
 	client.CodeGroupNotAuthorized:       ExitRefused,
 	client.CodeClusterNotAuthorized:     ExitRefused,

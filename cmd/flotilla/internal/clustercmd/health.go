@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -30,6 +31,8 @@ type BrokerHealth struct {
 	// current, and so is id.
 	Reason string `json:"reason,omitempty"`
 	id     int32
+	// disconnected says that the connection failed before the timeout.
+	disconnected bool
 }
 
 func (h BrokerHealth) failed() bool { return h.Status != healthpb.HealthCheckResponse_SERVING.String() }
@@ -57,9 +60,9 @@ In a rolling restart, wait for that before you stop the next broker.`,
 				return cli.UsageErrorf("--wait is %s: it must not be negative", wait)
 			}
 			if ready {
-				return reportHealth(a, awaitHealth(cmd.Context(), a, grpcapi.ReadyService, wait), "ready")
+				return reportHealth(cmd.Context(), a, awaitHealth(cmd.Context(), a, grpcapi.ReadyService, wait), "ready")
 			}
-			return reportHealth(a, awaitHealth(cmd.Context(), a, "", wait), "serving")
+			return reportHealth(cmd.Context(), a, awaitHealth(cmd.Context(), a, "", wait), "serving")
 		},
 	}
 	cmd.Flags().BoolVar(&ready, "ready", false, "also require that the broker's replicas have caught up")
@@ -87,7 +90,12 @@ func awaitHealth(ctx context.Context, a *cli.App, service string, wait time.Dura
 	}
 }
 
-func reportHealth(a *cli.App, all []BrokerHealth, condition string) error {
+func reportHealth(ctx context.Context, a *cli.App, all []BrokerHealth, condition string) error {
+	for i, h := range all {
+		if h.disconnected && ctx.Err() == nil {
+			all[i].Error = cmp.Or(a.WhyUnreachable(ctx, h.Broker), h.Error)
+		}
+	}
 	passed := len(slices.DeleteFunc(slices.Clone(all), BrokerHealth.failed))
 	err := a.Emit(all, func(w io.Writer) {
 		for _, h := range all {
@@ -133,6 +141,7 @@ func askHealth(ctx context.Context, a *cli.App, addr, service string) BrokerHeal
 	}
 	if err != nil {
 		h.Error = err.Error()
+		h.disconnected = status.Code(err) == codes.Unavailable
 		return h
 	}
 	h.Status = resp.GetStatus().String()

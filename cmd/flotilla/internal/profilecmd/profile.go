@@ -163,9 +163,9 @@ func writeProfiles(w io.Writer, views []profileJSON) {
 
 func showCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
-		Use:               "show [NAME]",
+		Use:               "describe [NAME]",
 		Short:             "Show a profile, or the selected one, without its secrets",
-		Example:           "  flotilla profile show\n  flotilla profile show prod -o json",
+		Example:           "  flotilla profile describe\n  flotilla profile describe prod -o json",
 		Args:              optionalName,
 		ValidArgsFunction: completeOneName,
 		RunE: withStore(func(store cli.ProfileStore, args []string) error {

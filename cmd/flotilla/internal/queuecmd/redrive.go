@@ -3,13 +3,12 @@ package queuecmd
 import (
 	"errors"
 	"io"
-	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/proto/units"
 )
 
 func queueRedriveCommand(a *cli.App) *cobra.Command {
@@ -27,7 +26,7 @@ only to queues whose queue.dead.letter.topic names this queue or whose dead-lett
 to it, and to topics in --allow. A subscription with its own dead-letter topic requires --allow,
 and one that is a queue requires --to.`,
 		Example: `  flotilla queue redrive mails.dead
-  flotilla queue redrive ActiveMQ.DLQ --message 0:17 --to orders.manual`,
+  flotilla queue redrive ActiveMQ.DLQ --message 0@17 --to orders.manual`,
 		Args: cli.ExactArgs("QUEUE"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			options.Messages, err = parsePositions(messages)
@@ -50,7 +49,7 @@ and one that is a queue requires --to.`,
 	fs.StringArrayVar(&options.Allowed, "allow", nil,
 		"additional topic that messages can be redriven to; may be repeated")
 	fs.StringVar(&options.To, "to", "", "topic that gets all messages, instead of their source queues")
-	fs.StringArrayVar(&messages, "message", nil, "move only the message at PARTITION:OFFSET; may be repeated")
+	fs.StringArrayVar(&messages, "message", nil, "move only the message at PARTITION@OFFSET; may be repeated")
 	for _, name := range []string{"allow", "to", "message"} {
 		cli.CLIOnly(cmd, name)
 	}
@@ -59,13 +58,11 @@ and one that is a queue requires --to.`,
 
 func parsePositions(texts []string) (list []client.MessagePosition, _ error) {
 	for _, text := range texts {
-		before, after, _ := strings.Cut(text, ":")
-		partition, badPartition := strconv.ParseUint(before, 10, 31)
-		offset, badOffset := strconv.ParseUint(after, 10, 63)
-		if badPartition != nil || badOffset != nil {
-			return nil, cli.UsageErrorf("--message must be PARTITION:OFFSET, such as 0:17, not %q", text)
+		partition, offset, err := units.ParsePosition(text)
+		if err != nil {
+			return nil, cli.WrapOption("--message", err)
 		}
-		list = append(list, client.MessagePosition{Partition: int32(partition), Offset: int64(offset)})
+		list = append(list, client.MessagePosition{Partition: partition, Offset: offset})
 	}
 	return list, nil
 }

@@ -151,10 +151,10 @@ func aclAddCommand(a *cli.App) *cobra.Command {
 func aclRemoveCommand(a *cli.App) *cobra.Command {
 	var o aclOptions
 	cmd := &cobra.Command{
-		Use:     "remove",
-		Short:   "Remove matching ACLs",
-		Long:    "Remove matching allow ACLs, or deny ACLs with --deny, and list the removed entries.",
-		Example: "  flotilla acl remove --principal User:alice --topic orders",
+		Use:     "delete",
+		Short:   "Delete matching ACLs",
+		Long:    "Delete matching allow ACLs, or deny ACLs with --deny, and list the deleted entries.",
+		Example: "  flotilla acl delete --principal User:alice --topic orders",
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := cli.RefuseEmpty(cmd, "principal", "operation", "topic", "group", "transactional-id", "subject",

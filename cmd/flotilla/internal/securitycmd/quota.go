@@ -142,9 +142,9 @@ func quotaSetCommand(a *cli.App) *cobra.Command {
 func quotaRemoveCommand(a *cli.App) *cobra.Command {
 	var e quotaEntity
 	cmd := &cobra.Command{
-		Use:   "remove [LIMIT...]",
-		Short: "Remove some or all limits of a quota",
-		Example: "  flotilla quota remove --principal User:alice\n  flotilla quota remove --principal User:alice " +
+		Use:   "delete [LIMIT...]",
+		Short: "Delete some or all limits of a quota",
+		Example: "  flotilla quota delete --principal User:alice\n  flotilla quota delete --principal User:alice " +
 			"producer_byte_rate",
 		RunE: func(cmd *cobra.Command, limits []string) error {
 			q, err := e.quota(cmd)

@@ -13,16 +13,16 @@ import (
 
 func dropCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "drop TOPIC",
-		Short: "Remove a table from its catalog, and delete its files",
-		Long: `Remove a table from its catalog, and delete its files. The topic and its records stay. Confirm at the
+		Use:   "delete TOPIC",
+		Short: "Delete a table from its catalog, along with its files",
+		Long: `Delete a table from its catalog, along with its files. The topic and its records stay. Confirm at the
 prompt, or pass --yes.
 
 If the topic still has iceberg.mode, a new table begins, which can get only the records that the log
 still has. To be left without a table, set iceberg.mode=off first.`,
 		Example: `  flotilla topic alter orders --set iceberg.mode=off
-  flotilla table drop orders --yes
-  flotilla table drop invoices --keep-files --yes`,
+  flotilla table delete orders --yes
+  flotilla table delete invoices --keep-files --yes`,
 		Args: cli.ExactArgs("TOPIC"),
 	}
 	keepFiles := cmd.Flags().Bool("keep-files", false, "leave the table's files in the store")

@@ -33,7 +33,7 @@ func TopicCommand(a *cli.App) *cobra.Command {
 func topicCreateCommand(a *cli.App) *cobra.Command {
 	var spec client.TopicSpec
 	var settings []string
-	var ifNotExists bool
+	var ifNotExists, dryRun bool
 	cmd := &cobra.Command{
 		Use:   "create TOPIC",
 		Short: "Create a topic",
@@ -49,6 +49,7 @@ quorum or os. 'flotilla topic describe -o json' explains them.`,
 		Args: cli.ExactArgs("TOPIC"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			spec.Name = args[0]
+			spec.ValidateOnly = spec.ValidateOnly || dryRun
 			if spec.Settings, err = cli.ParseSettings("--set", settings); err != nil {
 				return err
 			}
@@ -56,11 +57,13 @@ quorum or os. 'flotilla topic describe -o json' explains them.`,
 		},
 	}
 	fs := cmd.Flags()
-	fs.Int32Var(&spec.Partitions, "partitions", 0, "number of partitions; 0: the cluster default")
-	fs.Int32Var(&spec.ReplicationFactor, "replication-factor", 0,
+	fs.Int32VarP(&spec.Partitions, "partitions", "p", 0, "number of partitions; 0: the cluster default")
+	fs.Int32VarP(&spec.ReplicationFactor, "replication-factor", "r", 0,
 		"number of replicas per partition; 0: the cluster default")
-	fs.StringArrayVar(&settings, "set", nil, "setting KEY=VALUE; may be repeated")
-	fs.BoolVar(&spec.ValidateOnly, "validate-only", false, "validate the request without creating the topic")
+	fs.StringArrayVarP(&settings, "set", "c", nil, "setting KEY=VALUE; may be repeated")
+	fs.BoolVar(&dryRun, "dry-run", false, "validate the request without creating the topic")
+	fs.BoolVar(&spec.ValidateOnly, "validate-only", false, "the same as --dry-run")
+	fs.Lookup("validate-only").Hidden = true
 	fs.BoolVar(&ifNotExists, "if-not-exists", false, "do not fail if the topic already exists")
 	return cmd
 }
