@@ -13,6 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/brokercmd"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/clustercmd"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/flagrules"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/groupcmd"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/kafkacheck"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/logcmd"
@@ -117,8 +118,10 @@ func rootCommand(a *cli.App) *cobra.Command {
 	} {
 		root.AddCommand(cli.WithoutProfile(local))
 	}
+	acceptApplicationNames(root)
 	root.SetOut(a.Stdout) // the completion commands keep the writer that they find when they are made
 	root.InitDefaultCompletionCmd("completion")
+	flagrules.Install(a, root)
 	cli.ExtendDurations(root)
 	a.RegisterProfileFlag(root)
 	addSpellings(root)

@@ -21,6 +21,8 @@ var aliases = map[string][]string{
 	"acl add":        {"create"},
 	"profile add":    {"create"},
 	"mirror status":  {"list", "describe"},
+
+	"queue delete-subscription": {"unsubscribe"},
 }
 
 // hiddenSpellings maps further paths to the commands that they run. Unlike an alias, such a path can have another
@@ -29,6 +31,7 @@ var hiddenSpellings = map[string]string{
 	"acl remove":    "acl delete",
 	"quota remove":  "quota delete",
 	"table drop":    "table delete",
+	"queue drop":    "queue delete-subscription",
 	"profile show":  "profile describe",
 	"topic produce": "produce",
 	"topic consume": "consume",

@@ -96,7 +96,7 @@ func (s *site) trace(p *tab) {
 	p.seesRow("shipping")
 
 	p.menu("Queues")
-	p.follow("invoices", "0 : 2")
+	p.follow("invoices", "0@2")
 	p.seesRow("in flight", "Held by slow-printer as user app")
 	p.visit("/record?topic=invoices&partition=0&offset=0")
 	p.seesRow("dead-lettered", "invoices-failed")

@@ -41,7 +41,7 @@ var aclActions = []action{
 	},
 	{
 		Name: "delete-acl", Group: securityActions, Title: "Delete an ACL", Button: "Delete ACL", Danger: true,
-		Does: "acl remove", plan: planDeleteACL, run: runDeleteACL,
+		Does: "acl delete", plan: planDeleteACL, run: runDeleteACL,
 		About: "Deletes exactly one entry. The ACLs page links here from each row.",
 		Fields: []field{
 			{Name: "principal", Label: "Principal", Kind: "exact"}, {Name: "operation", Label: "Operation", Kind: "text"},
@@ -64,7 +64,7 @@ func aclCommand(verb string, a api.ACL) string {
 	if a.Type != api.ResourceCluster {
 		words = append(words, a.Name)
 	}
-	if a.Host != "*" || verb == "remove" { // as a filter, no host matches all hosts
+	if a.Host != "*" || verb == "delete" { // as a filter, no host matches all hosts
 		words = append(words, "--host", a.Host)
 	}
 	if a.Pattern == api.PatternPrefixed {
@@ -180,9 +180,9 @@ func planDeleteACL(ctx context.Context, b Broker, f form) (plan, error) {
 		return plan{}, api.Errorf(api.CodeInvalidRequest, "there is no such ACL")
 	}
 	p := plan{Text: "Deletes " + plural(len(found), "ACL") + ".", table: aclTable(found),
-		Command: aclCommand("remove", found[0])}
+		Command: aclCommand("delete", found[0])}
 	if exact.Pattern == api.PatternLiteral && len(both) > len(found) {
-		p.Command = "# no command: flotilla acl remove would also delete the prefixed ACL with this name"
+		p.Command = "# no command: flotilla acl delete would also delete the prefixed ACL with this name"
 	}
 	if exact.Permission == api.Deny {
 		p.Notes = []string{"The principal gains whatever other ACLs allow and this one denies."}

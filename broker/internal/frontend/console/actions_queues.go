@@ -28,7 +28,7 @@ var queueActions = []action{
 		Fields: []field{
 			queueField,
 			{Name: "messages", Label: "Messages", Kind: "text", Optional: true,
-				Hint: "PARTITION:OFFSET, such as 0:17, with commas between them. Empty: all messages."},
+				Hint: "PARTITION@OFFSET, such as 0@17, with commas between them. Empty: all messages."},
 			{Name: "to", Label: "Destination", Kind: "text", Optional: true,
 				Hint: "A queue or topic that gets the messages. Empty: each goes to its source queue."},
 			{Name: "allow", Label: "Further allowed sources", Kind: "text", Optional: true,

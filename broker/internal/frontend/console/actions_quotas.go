@@ -43,7 +43,7 @@ var quotaActions = []action{
 	},
 	{
 		Name: "remove-quota", Group: quotaGroup, Title: "Remove a quota", Button: "Remove quota", Danger: true,
-		Does: "quota remove", plan: planRemoveQuota, run: runRemoveQuota,
+		Does: "quota delete", plan: planRemoveQuota, run: runRemoveQuota,
 		About: "Removes one or all limits of a quota. A default quota may then apply.",
 		Fields: slices.Concat(quotaEntityFields, []field{{Name: "limit", Label: "Limit", Kind: "choice",
 			Options: append([]option{{"", "all limits"}}, optionsOf(slices.Sorted(maps.Values(quotaLimits))...)...)}}),
@@ -163,7 +163,7 @@ func planRemoveQuota(ctx context.Context, b Broker, f form) (plan, error) {
 		return plan{}, err
 	}
 	p := plan{Text: "Removes " + plural(len(c.Unset), "limit") + ".", table: table{Heads: []string{"Limit", "Now"}},
-		State: fmt.Sprint(now), Command: command(slices.Concat([]string{"quota", "remove"},
+		State: fmt.Sprint(now), Command: command(slices.Concat([]string{"quota", "delete"},
 			f.flags("principal", "client-id", "address"), c.Unset)...)}
 	for _, limit := range c.Unset {
 		p.row(limit, quotaValue(limit, now[limit]))

@@ -90,6 +90,7 @@ func doPage(q *request) (any, string, error) {
 	for _, f := range v.Inputs() {
 		v.Form[f.Name] = f.clean(q.FormValue(f.Name))
 	}
+	a.storeNames(v.Form)
 	if a.now != nil {
 		if v.Now, err = a.now(q.Context(), q.broker); err != nil {
 			return nil, a.Title, err
@@ -138,6 +139,7 @@ func perform(q *request) (string, error) {
 	for _, one := range a.Fields {
 		f[one.Name] = one.clean(q.PostFormValue(one.Name))
 	}
+	a.storeNames(f)
 	for name := range q.PostForm {
 		if strings.HasPrefix(name, pinPrefix) {
 			f[name] = q.PostFormValue(name)

@@ -65,9 +65,9 @@ func (m *Module) AlterReader(ctx context.Context, c module.ReaderChange) error {
 	named := &view{name: c.Topic.Name}
 	switch c.Action {
 	case readers.Reset:
-		return c.Refuse("each record is exactly one row: convert the topic again with " + named.command("drop"))
+		return c.Refuse("each record is exactly one row: convert the topic again with " + named.command("delete"))
 	case readers.Delete:
-		return c.Refuse("set iceberg.mode=off, and remove the table with " + named.command("drop"))
+		return c.Refuse("set iceberg.mode=off, and remove the table with " + named.command("delete"))
 	}
 	if _, err := m.settledView(ctx, c.Topic.Name); err != nil {
 		return err

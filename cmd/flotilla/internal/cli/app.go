@@ -47,6 +47,9 @@ func (a *App) Prepare(cmd *cobra.Command) error {
 	if err := ApplySettings(cmd, Environ()); err != nil {
 		return WithCode(ExitUsage, err)
 	}
+	if a.Output == OutputRaw && !a.Typed("output") && !Contains(outputFormats(cmd), OutputRaw) {
+		a.Output = OutputText // raw is a default only for the commands that print records
+	}
 	if formats := outputFormats(cmd); !Contains(formats, a.Output) {
 		got := a.Output
 		a.Output = OutputText

@@ -21,7 +21,7 @@ var localCommands = []struct {
 	{"object-store", noClient, []string{"timeout"}},
 	{"kubernetes set-rack", noClient, []string{"timeout"}},
 	{"profile add", "which does not save it", []string{"brokers", "tls-dir", "user", "password-file", "token-file"}},
-	{"profile show", noClient, []string{"profile"}},
+	{"profile describe", noClient, []string{"profile"}},
 	{"profile", noClient, nil},
 	{"container", noClient, nil},
 	{"certs", noClient, nil},

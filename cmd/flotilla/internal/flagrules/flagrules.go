@@ -50,7 +50,9 @@ type call struct {
 	args []string
 }
 
-func (c call) name() string { return strings.TrimPrefix(c.cmd.CommandPath(), c.cmd.Root().Name()+" ") }
+func (c call) name() string {
+	return strings.TrimPrefix(cli.Canonical(c.cmd).CommandPath(), c.cmd.Root().Name()+" ")
+}
 
 func (c call) value(flag string) string { return c.cmd.Flags().Lookup(flag).Value.String() }
 

@@ -140,14 +140,18 @@ func queueSendCommand(a *cli.App) *cobra.Command {
 	var headers []string
 	var delay, expire time.Duration
 	var priority int
+	input := recordcmd.ProduceOptions{Partition: -1, Compression: "none", Linger: client.DefaultLinger, Batch: 256 << 10,
+		Idempotence: true, DeliveryTimeout: 2 * time.Minute}
+	inputFlags := input.InputFlags()
 	cmd := &cobra.Command{
 		Use:   "send QUEUE [MESSAGE...]",
-		Short: "Send messages from arguments or standard input",
-		Long: `Send each argument as a message, or each line of standard input if there are no messages in the
-arguments. On success, a quorum has the messages on disk. 'flotilla produce' has more options for
-large inputs.`,
+		Short: "Send messages from arguments, a file or standard input",
+		Long: `Send each argument as a message, or else each line of --file or standard input. With --csv, each row
+of a CSV or TSV file becomes a JSON object. On success, a quorum has the messages on disk.
+'flotilla produce' has more options for large inputs.`,
 		Example: `  echo '{"to":"ada"}' | flotilla queue send mails
   flotilla queue send mails '{"to":"ada"}' '{"to":"bob"}' --header source=signup
+  flotilla queue send mails --csv --key-column to -f mails.csv
   flotilla queue send mails '{"to":"ada"}' --delay 24h
   flotilla queue send mails '{"to":"eve"}' --priority 9 --expire 10m`,
 		Args: cli.AtLeastArgs("QUEUE"),
@@ -164,22 +168,24 @@ large inputs.`,
 				set(client.Expires(time.Now().Add(expire)))
 			}
 			if cmd.Flags().Changed("priority") {
+				if err := requirePriorities(cmd.Context(), a, args[0]); err != nil {
+					return err
+				}
 				set(client.Priority(priority))
 			}
-			if len(args) == 1 && key != "" {
-				return cli.UsageErrorf("--key requires messages as arguments; use 'flotilla produce' to extract keys from lines")
-			}
 			if len(args) == 1 {
-				return recordcmd.RunProduce(cmd.Context(), a, args[0], recordcmd.ProduceOptions{
-					Headers: headers, Partition: -1, Compression: "none", Linger: client.DefaultLinger, Batch: 256 << 10,
-					MaxLine:  1 << 20,
-					FromLine: 1, OnError: recordcmd.OnErrorStop, Idempotence: true, DeliveryTimeout: 2 * time.Minute,
-				})
+				input.Headers = headers
+				input.SetKey(key)
+				return recordcmd.RunProduce(cmd.Context(), a, args[0], input)
+			}
+			if err := refuseInputFlags(inputFlags); err != nil {
+				return err
 			}
 			return send(cmd.Context(), a, args[0], args[1:], key, headers)
 		},
 	}
 	fs := cmd.Flags()
+	fs.AddFlagSet(inputFlags)
 	fs.StringVarP(&key, "key", "k", "", "the key of all messages; those with the same key are in one partition")
 	fs.StringArrayVarP(&headers, "header", "H", nil, "add a header NAME=VALUE to every message; may be repeated")
 	fs.DurationVar(&delay, "delay", 0, "delivery delay, measured from the start of this command")
@@ -727,12 +733,12 @@ func requireSubscription(ctx context.Context, q *client.Queue, queue, name strin
 func queueDropCommand(a *cli.App) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
-		Use:   "drop QUEUE SUBSCRIPTION",
-		Short: "Remove a subscription",
-		Long: `Remove a subscription. An unused subscription prevents retention from deleting its unacknowledged
+		Use:   "delete-subscription QUEUE SUBSCRIPTION",
+		Short: "Delete a subscription",
+		Long: `Delete a subscription. An unused subscription prevents retention from deleting its unacknowledged
 messages. A subscription that is a queue is deleted with its settings, and its consumers are
 cancelled. Confirm at the prompt, or pass --yes.`,
-		Example: "  flotilla queue drop orders billing --yes",
+		Example: "  flotilla queue delete-subscription orders billing --yes",
 		Args:    cli.ExactArgs("QUEUE", "SUBSCRIPTION"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := a.Confirm(cmd.Context(), yes, "remove subscription "+args[1]+" of "+args[0]); err != nil {

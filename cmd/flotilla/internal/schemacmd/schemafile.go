@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/flotilla-log/flotilla/broker/input"
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 	"github.com/flotilla-log/flotilla/proto/schema"
@@ -31,11 +32,9 @@ func (v *SchemaVersion) String() string {
 }
 
 func (v *SchemaVersion) Set(text string) error {
-	n, err := strconv.ParseInt(text, 10, 32)
-	if strings.EqualFold(text, "latest") {
-		n = int64(client.LatestSchema)
-	} else if err != nil || n < 1 {
-		return errors.New("use a positive number or latest")
+	n, err := input.SchemaVersion(text)
+	if err != nil {
+		return err
 	}
 	*v = SchemaVersion(n)
 	return nil
@@ -59,14 +58,11 @@ func newSchemaFile(cmd *cobra.Command) *schemaFile {
 // read loads a file, or standard input if path is "-".
 func (f *schemaFile) read(a *cli.App, path string) (s client.Schema, err error) {
 	for _, text := range f.references {
-		name, rest, _ := strings.Cut(text, "=")
-		var version SchemaVersion
-		colon := strings.LastIndexByte(rest, ':')
-		if name == "" || colon < 1 || version.Set(rest[colon+1:]) != nil {
-			return s, cli.UsageErrorf("--reference %q is not NAME=SUBJECT:VERSION", text)
+		ref, err := input.SchemaReference(text)
+		if err != nil {
+			return s, cli.UsageErrorf("--reference %w", err)
 		}
-		s.References = append(s.References,
-			client.SchemaReference{Name: name, Subject: rest[:colon], Version: int32(version)})
+		s.References = append(s.References, client.SchemaReference(ref))
 	}
 	in, _, err := a.OpenInput(path)
 	if err != nil {

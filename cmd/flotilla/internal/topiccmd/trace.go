@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/proto/units"
 )
 
 // TraceCommand returns the command that shows where one message is.
@@ -29,9 +29,9 @@ If some kinds of readers are unavailable, it shows the others, says why, and exi
 	}
 	reader := cmd.Flags().String("reader", "", "only the readers with this name")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		partition, offset, err := parsePlace(args[1])
+		partition, offset, err := units.ParsePosition(args[1])
 		if err != nil {
-			return err
+			return cli.WithCode(cli.ExitUsage, err)
 		}
 		return a.WithAdmin(func(admin *client.Admin) error {
 			trace, err := admin.TraceMessage(cmd.Context(), client.TopicPartition{Topic: args[0], Partition: partition},
@@ -49,16 +49,6 @@ If some kinds of readers are unavailable, it shows the others, says why, and exi
 		})
 	}
 	return cmd
-}
-
-func parsePlace(text string) (partition int32, offset int64, _ error) {
-	before, after, _ := strings.Cut(text, "@")
-	p, errPartition := strconv.ParseUint(before, 10, 31)
-	o, errOffset := strconv.ParseUint(after, 10, 63)
-	if errPartition != nil || errOffset != nil {
-		return 0, 0, cli.UsageErrorf("%q is not PARTITION@OFFSET: write, for example, 3@1207", text)
-	}
-	return int32(p), int64(o), nil
 }
 
 // The JSON of trace leaves out what is unknown or does not apply.
