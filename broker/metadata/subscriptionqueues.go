@@ -107,7 +107,8 @@ func (s *State) checkSubscriptionQueue(name string, old, next map[string]string)
 // nobody would release the locks of its consumers.
 func checkNoQueue(name string, old, next map[string]string) error {
 	if old[api.SubscriptionQueue] != "" && len(next) > 0 {
-		return api.Errorf(api.CodeInvalidConfig, "%q stays a queue until it is removed with 'flotilla queue delete-subscription'", name)
+		return api.Errorf(api.CodeInvalidConfig,
+			"%q stays a queue until it is removed with 'flotilla queue delete-subscription'", name)
 	}
 	for _, key := range []string{api.SubscriptionQueue, api.SQSReceiveWait} {
 		if _, ok := next[key]; ok {

@@ -72,7 +72,7 @@ func TestFixturesRestore(t *testing.T) {
 	t.Parallel()
 	// A restore drops the settings of single brokers and producer sessions, and aborts open transactions.
 	// It also gives the records of __consumer_offsets new offsets.
-	changed := []string{"settings", "producer", "transactions", "offsets-topic", "backup"}
+	changed := []string{"settings", "producer", "resumed", "transactions", "offsets-topic", "backup"}
 	for _, file := range try(filepath.Glob("testdata/*.zip")).must(t) {
 		_, m := openFixture(t, file, "killed")
 		if m.Level < feature.Backup {

@@ -16,12 +16,16 @@ import (
 func (s *listener) followPolicies() {
 	for server.Pause(s.Stopping, updatePause) {
 		changed := s.host.Unchecked.MetadataChanged()
-		s.mu.Lock()
-		for _, t := range s.topics {
-			s.resetIfOff(t)
-		}
-		s.mu.Unlock()
+		s.resetAllThatAreOff()
 		_ = await(s.Stopping, changed)
+	}
+}
+
+func (s *listener) resetAllThatAreOff() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, t := range s.topics {
+		s.resetIfOff(t)
 	}
 }
 

@@ -24,15 +24,19 @@ func isDiskFull(err error) bool { return api.CodeOf(err) == api.CodeStorageFull 
 func (l *link) failWaiting(sent []request) {
 	l.diskFull.Store(true)
 	callbacks := takeCallbacks(sent)
-	l.mu.Lock()
-	callbacks = append(callbacks, takeCallbacks(l.queue)...)
-	l.mu.Unlock()
+	callbacks = append(callbacks, l.takeQueuedCallbacks()...)
 	for _, done := range callbacks {
 		done(result{err: errNoSpace})
 	}
 	for ticket := range l.tickets.Range {
 		l.redeem(ticket.(uint64), errNoSpace)
 	}
+}
+
+func (l *link) takeQueuedCallbacks() []func(result) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return takeCallbacks(l.queue)
 }
 
 // takeCallbacks leaves those of deliveries, which go on when there is space.

@@ -76,7 +76,7 @@ var untouched = strings.Fields(`
 	Queue.OperatorPolicy mq.Component Parameter.User Parameter.Value ConnectionRequest.Channels
 	ConnectionInfo.Mechanism ConnectionInfo.Peer ConnectionInfo.Local mq.Transaction Acks.Settler
 	AppendRequest.ID AppendRequest.User hotspots.Partition TopicMetadata.KeyPartitioner Publish.Holder
-	Publish.writer Publish.Producer Publish.Queue mq.StreamOptions
+	Publish.writer Publish.Producer Publish.Queue Publish.Route mq.StreamOptions
 	List.Namespace Table.Namespace Table.Name Table.Mode Table.Location Table.LastError tables.Loaded
 	mq.Checks mq.Permission Publish.deniedViaTopics UserChange.Recheck AppendRequest.DerivedTransactionalID
 	account.Account account.Edit mqadmin.Password`)
