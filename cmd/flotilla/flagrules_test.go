@@ -64,13 +64,18 @@ func TestFlagRulesRefuse(t *testing.T) {
 
 func TestFlagRulesWarn(t *testing.T) {
 	for line, want := range map[string]string{
-		"broker --mqtt-origins *":                     "--mqtt-origins has no effect without --mqtt-addr",
-		"broker --mqtt-origins * --mqtt-addr :1883":   "",
-		"broker --tls-mode require --log-format json": `{"warning":"--tls-mode has no effect`,
-		"broker --tls-mode require --tls-dir d":       "",
-		"dev --tls-dir d":                             "--secure",
-		"kafka-check x --user ada":                    "--command-config",
-		"profile add x --brokers 127.0.0.1:1":         "",
+		"broker --mqtt-origins *":                               "--mqtt-origins has no effect without --mqtt-addr",
+		"broker --mqtt-origins * --mqtt-addr :1883":             "",
+		"broker --tls-mode require --log-format json":           `{"warning":"--tls-mode has no effect`,
+		"broker --tls-mode require --tls-dir d":                 "",
+		"health --user ada":                                     "needs no login",
+		"health --tls-dir d --timeout 1s":                       "",
+		"backup list --object-store file:///d --user ada":       "--user has no effect with --object-store",
+		"backup verify x --object-store file:///d --timeout 1s": "--timeout has no effect",
+		"backup list --user ada":                                "",
+		"dev --tls-dir d":                                       "--secure",
+		"kafka-check x --user ada":                              "--command-config",
+		"profile add x --brokers 127.0.0.1:1":                   "",
 	} {
 		_, warnings, err := applyRules(t, line)
 		if err != nil || !strings.Contains(warnings, want) || want == "" && warnings != "" {

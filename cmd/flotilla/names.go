@@ -12,8 +12,8 @@ import (
 	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
-// keepNames are the commands whose arguments name something new, or something of another server.
-var keepNames = []string{"topic create", "queue create", "queue import"}
+// keepNames are the commands whose arguments name something new, something of another server, or an MQTT topic.
+var keepNames = []string{"topic create", "queue create", "queue import", "mqtt delete-retained"}
 
 // topicFlags lists, by command, the flags whose values are existing topics or queues.
 var topicFlags = map[string][]string{

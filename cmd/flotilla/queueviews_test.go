@@ -14,6 +14,7 @@ func TestQueueViews(t *testing.T) {
 	in.topic("a_-3ab", "queue=true")
 	in.topic("vhost.shop.jobs", "queue=true", "subscriptions.only=audit")
 	in.topic("pulsar.public.shop.carts")
+	t.Setenv(cli.EnvName("queue.send.on-error"), "skip") // a default, which messages in the arguments do not use
 	const resume, carts = "flotilla topic resume-reader a:b a:b", "persistent://public/shop/carts"
 	for _, step := range []struct {
 		code        int
@@ -21,6 +22,12 @@ func TestQueueViews(t *testing.T) {
 	}{
 		{cli.ExitOK, "queue subscribe a:b billing", "billing of a:b"},
 		{cli.ExitOK, "queue send a:b one", "to a:b"},
+		{cli.ExitUsage, "queue send a:b one --csv", "--csv applies to a file"},
+		{cli.ExitOK, "group reset-offsets g --topics a:b --to earliest --execute", "a:b 0"},
+		{cli.ExitOK, "acl add --principal User:eve --operation read --topic a:b --deny", "write a_-3ab"},
+		{cli.ExitOK, "group describe g", "a:b 0"},
+		{cli.ExitOK, "topic elect-leaders a:b/0", ""},
+		{cli.ExitNotFound, "mqtt delete-retained lamps/1 --yes", `the MQTT topic "lamps/1"`},
 		{cli.ExitOK, "trace a:b 0@0", "billing subscription ready"},
 		{cli.ExitOK, "topic readers a:b", "billing subscription any 1"},
 		{cli.ExitOK, "queue receive a:b --subscription billing --count 1", "one"},

@@ -119,14 +119,28 @@ func (p *tab) recordForms(c *cluster) {
 	showFrom("4")
 	p.sees("Live was turned off", "order-4")
 	p.lacks("order-3")
+	showFrom("0@2")
+	p.sees("order-2", "--partitions 0 --from offset:2")
+	p.lacks("order-1")
 
 	p.click("Produce a record")
 	p.click("null instead of a value")
 	p.preview("Value", "x")
 	p.isRefused(`"Value" has no effect`)
+
+	p.previewAction("create-topic", "Topic", "billing_-3aeu", "Partitions", "1")
+	p.follow("Create")
+	c.produce("billing_-3aeu", &kgo.Record{Value: []byte("invoice")})
+	p.visit("/records?topic=billing:eu")
+	showFrom("0@0")
+	p.sees("invoice", "consume billing:eu")
+	p.lacks("billing_-3aeu")
 }
 
 func (p *tab) queueForms(c *cluster) {
+	p.previewAction("add-acls", "Principal", "User:eve", "Operations", "read", "Topic, queue or exchange", "billing:eu")
+	p.sees("matches nothing: write billing_-3aeu")
+
 	p.previewAction("create-queue", "Queue", "jobs", "Lock duration", "soon")
 	p.isRefused("is not a duration")
 	p.preview("Lock duration", "10m")

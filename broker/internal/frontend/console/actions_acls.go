@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/input"
 	"github.com/flotilla-log/flotilla/broker/internal/base/filter"
 	decisions "github.com/flotilla-log/flotilla/broker/internal/ops/explain"
 )
@@ -142,8 +143,12 @@ func planAddACLs(ctx context.Context, b Broker, f form) (plan, error) {
 		[]string{"--operation", strings.ReplaceAll(f["operation"], " ", "")},
 		f.flags("topic", "group", "transactional-id", "subject", "mqtt-topic", "host"),
 		f.switches("cluster", "prefixed", "deny"))
-	return plan{Text: "Adds " + plural(len(acls), "ACL") + ".", table: aclTable(acls), Nothing: len(acls) == 0,
-		Command: command(words...)}, err
+	p := plan{Text: "Adds " + plural(len(acls), "ACL") + ".", table: aclTable(acls), Nothing: len(acls) == 0,
+		Command: command(words...)}
+	if warning := input.ACLTopicWarning(f["topic"]); warning != "" {
+		p.Notes = []string{warning}
+	}
+	return p, err
 }
 
 func runAddACLs(ctx context.Context, b Broker, f form) (string, error) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
 type groupsView struct {
@@ -174,7 +175,7 @@ func groupPage(q *request) (any, string, error) {
 			}
 			stuck[m.MemberID] = t
 		}
-		t.Where = append(t.Where, fmt.Sprintf("%s/%d", o.Topic, o.Partition))
+		t.Where = append(t.Where, fmt.Sprintf("%s/%d", topicname.Shown(o.Topic), o.Partition))
 	}
 	v.Trend = trendOf(lag, v.Time)
 	for _, m := range v.Members {
@@ -183,6 +184,6 @@ func groupPage(q *request) (any, string, error) {
 		}
 	}
 	v.Shown, v.Pager = choose(q, d.Offsets,
-		func(o api.GroupOffset) string { return fmt.Sprintf("%s/%d", o.Topic, o.Partition) })
+		func(o api.GroupOffset) string { return fmt.Sprintf("%s/%d", topicname.Shown(o.Topic), o.Partition) })
 	return v, name, nil
 }

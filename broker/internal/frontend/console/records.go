@@ -22,6 +22,7 @@ import (
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/proto/record/keyhash"
 	"github.com/flotilla-log/flotilla/proto/record/search"
+	"github.com/flotilla-log/flotilla/proto/topicname"
 	typed "github.com/flotilla-log/flotilla/proto/units"
 )
 
@@ -88,7 +89,7 @@ func (r *recordRow) ID() string { return fmt.Sprintf("r%d-%d", r.Partition, r.Of
 
 func recordsPage(q *request) (any, string, error) {
 	v := &recordsView{
-		Topic: q.FormValue("topic"), Partition: q.FormValue("partition"), From: cmp.Or(q.FormValue("from"), "newest"),
+		Topic: q.topicParam("topic"), Partition: q.FormValue("partition"), From: cmp.Or(q.FormValue("from"), "newest"),
 		At:   strings.TrimSpace(q.FormValue("at")),
 		Find: strings.TrimSpace(q.FormValue("find")), Live: q.FormValue("live") != "",
 	}
@@ -116,7 +117,7 @@ func recordsPage(q *request) (any, string, error) {
 		return nil, "", err
 	}
 	v.Command = consumeCommand(v)
-	return v, v.Topic, v.browse(q)
+	return v, topicname.Shown(v.Topic), v.browse(q)
 }
 
 // unlistedTopic returns the error for a topic that ListTopics left out. It asks for the topic by name, so that a
@@ -127,7 +128,7 @@ func (q *request) unlistedTopic(name string) error {
 }
 
 func consumeCommand(v *recordsView) string {
-	words := []string{"consume", v.Topic}
+	words := []string{"consume", topicname.Shown(v.Topic)}
 	if v.Partition != "" {
 		words = append(words, "--partitions", v.Partition)
 	}

@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"strconv"
+	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	typed "github.com/flotilla-log/flotilla/proto/units"
@@ -19,6 +20,9 @@ func (v *recordsView) chooseStart(shownFrom, shownAt string) error {
 	if v.Live {
 		v.From = "newest"
 	}
+	if newAt || v.From == "offset" {
+		v.splitPosition()
+	}
 	switch v.From {
 	case "newest", "oldest":
 		if newAt {
@@ -34,6 +38,15 @@ func (v *recordsView) chooseStart(shownFrom, shownAt string) error {
 			v.From)
 	}
 	return nil
+}
+
+// splitPosition moves the partition of a position such as 3@1207 from At to Partition. The spelling 3:1207 counts only
+// as an offset that was asked for, because 10:30 is more likely meant as a time.
+func (v *recordsView) splitPosition() {
+	partition, offset, err := typed.ParsePosition(v.At)
+	if err == nil && (v.From == "offset" || strings.Contains(v.At, "@")) {
+		v.From, v.Partition, v.At = "offset", strconv.Itoa(int(partition)), strconv.FormatInt(offset, 10)
+	}
 }
 
 func kindOfStart(at string) string {

@@ -57,7 +57,7 @@ func tablesPage(q *request) (any, string, error) {
 }
 
 func tablePage(q *request) (any, string, error) {
-	topic := q.FormValue("topic")
+	topic := q.topicParam("topic")
 	t, err := tables.DescribeTable(q.Context(), whole(q.broker), topic)
 	if err != nil {
 		return nil, topic, err

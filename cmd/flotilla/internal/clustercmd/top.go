@@ -17,6 +17,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
 func TopCommand(a *cli.App) *cobra.Command {
@@ -246,8 +247,8 @@ func (t *TopJSON) Write(w io.Writer) {
 		fmt.Fprintln(w)
 		topics := cli.NewTable("TOPIC", "IN", "RECORDS/S", "OUT", "RECORDS/S")
 		for _, one := range t.Topics {
-			topics.Row(one.Topic, rate(one.ProducedBytes), humanize.Comma(one.ProducedRecords), rate(one.ConsumedBytes),
-				humanize.Comma(one.ConsumedRecords))
+			topics.Row(topicname.Shown(one.Topic), rate(one.ProducedBytes), humanize.Comma(one.ProducedRecords),
+				rate(one.ConsumedBytes), humanize.Comma(one.ConsumedRecords))
 		}
 		topics.Write(w)
 	}

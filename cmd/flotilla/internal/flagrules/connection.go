@@ -10,6 +10,9 @@ var connectionFlags = []string{"brokers", "tls-dir", "user", "password-file", "t
 
 const noClient = "which is not a client of a cluster"
 
+// readsStore is the rule of commands that ask the cluster only without --object-store.
+var readsStore = warned(not(without("object-store")), "with --object-store: no cluster is asked", connectionFlags...)
+
 // localCommands use only some of connectionFlags, or none. The first entry that begins a command's name applies.
 var localCommands = []struct {
 	name, reason string
@@ -18,6 +21,7 @@ var localCommands = []struct {
 	{"broker", noClient, []string{"tls-dir"}},
 	{"dev", "which takes --port-base for its addresses and --secure for TLS and logins", nil},
 	{"kafka-check", "which reads TLS and the login from --command-config", []string{"timeout"}},
+	{"health", "whose check needs no login", []string{"brokers", "tls-dir", "profile", "timeout"}},
 	{"object-store", noClient, []string{"timeout"}},
 	{"kubernetes set-rack", noClient, []string{"timeout"}},
 	{"profile add", "which does not save it", []string{"brokers", "tls-dir", "user", "password-file", "token-file"}},

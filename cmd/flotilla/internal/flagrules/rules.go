@@ -61,6 +61,9 @@ var rules = map[string][]rule{
 		refused(without("reverse-user"), "reverse-mechanism", "without --reverse-user"),
 	},
 
+	"backup list":   {readsStore},
+	"backup verify": {readsStore},
+
 	"bench produce": {dropped(typed("records"), "duration")},
 	"bench latency": {dropped(typed("records"), "duration")},
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
 // blockerJSON is an open transaction that a group has reached.
@@ -58,6 +59,7 @@ func writeBlockers(w io.Writer, list []blockerJSON) {
 			name = b.TransactionalID
 		}
 		cli.Printf(w, "%s/%d: read_committed consumers wait at the last stable offset %d for the transaction %s, "+
-			"open since %s\n", b.Topic, b.Partition, b.LastStableOffset, name, cli.FormatMillis(b.SinceMs))
+			"open since %s\n", topicname.Shown(b.Topic), b.Partition, b.LastStableOffset, name,
+			cli.FormatMillis(b.SinceMs))
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
 // The JSON of group commands. Offsets that are not there or could not be learnt are -1.
@@ -91,9 +92,8 @@ func WriteGroup(w io.Writer, g *GroupJSON) {
 	}
 	offsets := cli.NewTable("TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "LAG TIME", "MEMBER")
 	for _, o := range g.Offsets {
-		offsets.Row(o.Topic, o.Partition, cli.Known(o.Committed), cli.Known(o.HighWatermark), cli.Known(o.Lag),
-			cli.LagTime(o.LagTimeMs),
-			cli.Dash(o.MemberID))
+		offsets.Row(topicname.Shown(o.Topic), o.Partition, cli.Known(o.Committed), cli.Known(o.HighWatermark),
+			cli.Known(o.Lag), cli.LagTime(o.LagTimeMs), cli.Dash(o.MemberID))
 	}
 	offsets.Write(w)
 	writeBlockers(w, g.Blockers)
@@ -105,11 +105,11 @@ func compactPartitions(tps []topicPartitionJSON) string {
 	for i, tp := range tps {
 		switch {
 		case i == 0:
-			fmt.Fprintf(&b, "%s:%d", tp.Topic, tp.Partition)
+			fmt.Fprintf(&b, "%s:%d", topicname.Shown(tp.Topic), tp.Partition)
 		case tps[i-1].Topic == tp.Topic:
 			fmt.Fprintf(&b, ",%d", tp.Partition)
 		default:
-			fmt.Fprintf(&b, " %s:%d", tp.Topic, tp.Partition)
+			fmt.Fprintf(&b, " %s:%d", topicname.Shown(tp.Topic), tp.Partition)
 		}
 	}
 	return cli.Dash(b.String())
@@ -118,7 +118,7 @@ func compactPartitions(tps []topicPartitionJSON) string {
 func WriteResets(w io.Writer, resets []OffsetResetJSON, executed bool) {
 	t := cli.NewTable("TOPIC", "PARTITION", "FROM", "TO")
 	for _, r := range resets {
-		t.Row(r.Topic, r.Partition, cli.Known(r.From), r.To)
+		t.Row(topicname.Shown(r.Topic), r.Partition, cli.Known(r.From), r.To)
 	}
 	t.Write(w)
 	if !executed {

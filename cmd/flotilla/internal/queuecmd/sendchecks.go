@@ -11,12 +11,13 @@ import (
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/flagrules"
 )
 
 // refuseInputFlags is for messages that are given as arguments, to which those flags do not apply.
 func refuseInputFlags(flags *pflag.FlagSet) (err error) {
 	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Changed {
+		if flagrules.Typed(flags, f.Name) {
 			err = cli.UsageErrorf("--%s applies to a file or standard input, not to messages in the arguments", f.Name)
 		}
 	})

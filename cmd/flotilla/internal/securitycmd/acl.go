@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/flotilla-log/flotilla/broker/input"
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
@@ -140,6 +141,9 @@ func aclAddCommand(a *cli.App) *cobra.Command {
 				if list[i].Host == "" {
 					list[i].Host = "*"
 				}
+			}
+			if warning := input.ACLTopicWarning(o.topic); warning != "" {
+				cli.Printf(a.Stderr, "warning: %s\n", warning)
 			}
 			return a.WithAdmin(func(admin *client.Admin) error { return addACLs(cmd.Context(), a, admin, list) })
 		},

@@ -14,6 +14,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/input"
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
 func topicReassignCommand(a *cli.App) *cobra.Command {
@@ -133,7 +134,7 @@ func parsePartition(name string) (client.TopicPartition, error) {
 	if slash < 1 || err != nil || n < 0 {
 		return client.TopicPartition{}, cli.UsageErrorf("%q is not TOPIC/PARTITION, such as orders/3", name)
 	}
-	return client.TopicPartition{Topic: name[:slash], Partition: int32(n)}, nil
+	return client.TopicPartition{Topic: topicname.Stored(name[:slash]), Partition: int32(n)}, nil
 }
 
 type reassignmentJSON struct {
