@@ -26,7 +26,7 @@ func TestQueueViews(t *testing.T) {
 		{cli.ExitOK, "group reset-offsets g --topics a:b --to earliest --execute", "a:b 0"},
 		{cli.ExitOK, "acl add --principal User:eve --operation read --topic a:b --deny", "write a_-3ab"},
 		{cli.ExitOK, "group describe g", "a:b 0"},
-		{cli.ExitOK, "topic elect-leaders a:b/0", ""},
+		{cli.ExitOK, "cluster elect-leaders a:b/0", ""},
 		{cli.ExitNotFound, "mqtt delete-retained lamps/1 --yes", `the MQTT topic "lamps/1"`},
 		{cli.ExitOK, "trace a:b 0@0", "billing subscription ready"},
 		{cli.ExitOK, "topic readers a:b", "billing subscription any 1"},

@@ -23,7 +23,7 @@ func TestReaderCommands(t *testing.T) {
 		{cli.ExitOK, "trace jobs 0@0", "billing subscription done"},
 		{cli.ExitOK, "trace jobs 0@1 --reader jobs -o json", `"state":"waiting"`},
 		{cli.ExitOK, "trace jobs 0@2", "has not been written yet"},
-		{cli.ExitUsage, "trace jobs 0:1", "PARTITION@OFFSET"},
+		{cli.ExitUsage, "trace jobs 0-1", "PARTITION@OFFSET"},
 		{cli.ExitOK, "routing preview --topic jobs --key a", "- jobs 0 -"},
 		{cli.ExitUsage, "routing preview --topic jobs --mqtt-topic a", "exactly one of"},
 		{cli.ExitOK, "topic pause-reader jobs billing", "paused the subscription billing of topic jobs"},

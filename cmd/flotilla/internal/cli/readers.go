@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -32,6 +33,9 @@ func ReaderName(kind, name string) string {
 // unknown and the command shows the other figures with a warning.
 func (a *App) StopsOf(ctx context.Context, c *client.Client, queues ...*client.Queue) []client.DeliveryStop {
 	stops, err := c.Admin().DescribeStops(ctx, queues...)
+	if ExitCode(err) == ExitNotFound { // an older broker looks for a topic without a name
+		err = errors.New("it runs an older release")
+	}
 	if err != nil {
 		Printf(a.Stderr, "warning: the broker cannot tell whether deliveries are stopped: %v\n", err)
 		return slices.Repeat([]client.DeliveryStop{{State: "unknown"}}, len(queues))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/client"
@@ -38,10 +39,15 @@ func withMessages(ctx context.Context, a *cli.App, queue, subscription string, f
 // locateQueue is Admin.FindQueue with the hint of inOtherVHosts.
 func locateQueue(ctx context.Context, c *client.Client, queue string) (topic, subscription string, err error) {
 	topic, subscription, err = c.Admin().FindQueue(ctx, queue)
-	if cli.ExitCode(err) == cli.ExitNotFound {
-		err = cmp.Or(inOtherVHosts(ctx, c, queue), err)
+	if cli.ExitCode(err) != cli.ExitNotFound {
+		return topic, subscription, err
 	}
-	return topic, subscription, err
+	// An older broker finds no queue in this way, but lists those that are topics.
+	topics, _ := c.Admin().ListTopics(ctx, false)
+	if slices.ContainsFunc(topics, func(t client.TopicSummary) bool { return t.Queue && t.Topic == queue }) {
+		return queue, "", nil
+	}
+	return "", "", cmp.Or(inOtherVHosts(ctx, c, queue), err)
 }
 
 // inOtherVHosts returns the error for a missing queue whose name exists in other virtual hosts, or else nil.

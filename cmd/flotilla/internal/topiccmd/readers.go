@@ -109,6 +109,9 @@ func writeReaders(w io.Writer, list *client.ReaderList) {
 	t := cli.NewTable("READER", "KIND", "PROTOCOL", "BACKLOG", "OLDEST", "IN FLIGHT", "CLIENTS", "STOPPED")
 	var stops cli.StopColumn
 	for _, r := range list.Readers {
+		if r.Paused && r.Stop.State == "" { // from an older broker
+			r.Stop.State = "paused"
+		}
 		t.Row(cli.ReaderName(r.Kind, r.Name), r.Kind, r.Protocol, cli.Known(r.Backlog),
 			cli.LagTime(r.OldestAge.Milliseconds()), cli.Known(r.InFlight), cli.Known(r.Clients), stops.Cell(r.Stop))
 	}
