@@ -77,12 +77,6 @@ type Target struct {
 
 // Preview routes a message for b's caller.
 func Preview(ctx context.Context, b api.Broker, req Request) (r Route, err error) {
-	if req.Kind != Exchange && (req.VHost != "" || req.Headers != "") {
-		return r, invalid("a virtual host and headers apply only to an exchange")
-	}
-	if req.Kind == MQTTTopic && req.Key != "" {
-		return r, invalid("a key does not apply to an MQTT topic, which is the record's key")
-	}
 	switch req.Kind {
 	case Exchange:
 		err = r.fromExchange(ctx, b, req)

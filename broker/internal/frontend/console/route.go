@@ -43,6 +43,10 @@ func routePage(q *request) (any, string, error) {
 	if !v.Asked {
 		return v, "", nil
 	}
+	v.Refused = unusedInRoute(req)
+	if v.Refused != "" {
+		return v, "", nil
+	}
 	route, err := routes.Preview(q.Context(), q.broker.(api.Broker), req)
 	if err != nil && ops.IsRefusal(err) {
 		return nil, "", err
@@ -58,6 +62,17 @@ func routePage(q *request) (any, string, error) {
 	v.Path = link("/route", "kind", req.Kind, "name", req.Name, "key", req.Key, "vhost", req.VHost,
 		"headers", req.Headers)
 	return v, "", nil
+}
+
+// unusedInRoute says why a field that is filled in would have no effect, if there is one.
+func unusedInRoute(req routes.Request) string {
+	switch {
+	case req.Kind != routes.Exchange && (req.VHost != "" || req.Headers != ""):
+		return "a virtual host and headers apply only to an exchange"
+	case req.Kind == routes.MQTTTopic && req.Key != "":
+		return "a key does not apply to an MQTT topic, which is the record's key"
+	}
+	return ""
 }
 
 // routeCommand joins each flag with its value, which may be empty or begin with a dash.

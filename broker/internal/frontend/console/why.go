@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/input"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	decisions "github.com/flotilla-log/flotilla/broker/internal/ops/explain"
 )
@@ -55,6 +56,12 @@ func whyPage(q *request) (any, string, error) {
 	}
 	req := decisions.Request{User: f["principal"], Host: f["host"], Operation: f["operation"], Name: f["name"],
 		Resource: cmp.Or(f["resource"], api.ResourceTopic.String()), VHost: f["vhost"], RoutingKey: f["routing-key"]}
+	typed := input.AccessQuestion{Operation: req.Operation, Resource: req.Resource, Name: req.Name, VHost: req.VHost,
+		RoutingKey: req.RoutingKey}
+	if err := typed.Check(); err != nil {
+		v.Refused = err.Error()
+		return v, "", nil
+	}
 	answer, err := decisions.Access(q.Context(), whole(q.broker), req)
 	if api.CodeOf(err) == api.CodeInvalidRequest {
 		v.Refused = err.Error()

@@ -26,32 +26,7 @@ var Tasks = []string{AMQPConsume, AMQPPublish, MQTTPublish, MQTTSubscribe, Rabbi
 
 var errNoName = api.Errorf(api.CodeInvalidRequest, "a name is required")
 
-// resourceOfTask has the type that a question about a task may name, besides the default, which is topic.
-var resourceOfTask = map[string]api.ResourceType{AMQPConsume: api.ResourceTopic, AMQPPublish: api.ResourceTopic,
-	MQTTPublish: api.ResourceMQTTTopic, MQTTSubscribe: api.ResourceMQTTTopic, RabbitMQAdmin: api.ResourceCluster}
-
-// refuseUnused refuses a question with a part that the answer would not consider.
-func refuseUnused(req Request) error {
-	own, isTask := resourceOfTask[req.Operation]
-	aboutCluster := req.Operation == RabbitMQAdmin || req.Resource == api.ResourceCluster.String()
-	switch {
-	case req.VHost != "" && req.Operation != AMQPConsume && req.Operation != AMQPPublish:
-		return api.Errorf(api.CodeInvalidRequest, "a virtual host applies only to %s and %s", AMQPConsume, AMQPPublish)
-	case req.RoutingKey != "" && req.Operation != AMQPPublish:
-		return api.Errorf(api.CodeInvalidRequest, "a routing key applies only to %s", AMQPPublish)
-	case isTask && !slices.Contains([]string{"", api.ResourceTopic.String(), own.String()}, req.Resource):
-		return api.Errorf(api.CodeInvalidRequest, "the resource type %.64q does not apply to %s: use %s", req.Resource,
-			req.Operation, own)
-	case aboutCluster && req.Name != "" && req.Name != api.ClusterName:
-		return api.Errorf(api.CodeInvalidRequest, "a question about the cluster takes no name")
-	}
-	return nil
-}
-
 func (s *subject) checksOf(ctx context.Context, b api.Broker, req Request) ([]Check, error) {
-	if err := refuseUnused(req); err != nil {
-		return nil, err
-	}
 	if !slices.Contains(Tasks, req.Operation) {
 		return s.operation(req)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/flotilla-log/flotilla/broker/input"
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
@@ -48,6 +49,11 @@ mqtt-subscribe or rabbitmq-admin. A task takes no --resource.`,
 			q.Operation = args[0]
 			if err := applyResourceFlag(cmd, &resource, &q); err != nil {
 				return err
+			}
+			typed := input.AccessQuestion{Operation: q.Operation, Resource: q.Resource, Name: q.Name, VHost: q.VHost,
+				RoutingKey: q.RoutingKey}
+			if err := typed.Check(); err != nil {
+				return cli.UsageErrorf("%v", err)
 			}
 			return a.WithAdmin(func(admin *client.Admin) error {
 				e, err := admin.ExplainAccess(cmd.Context(), q)
