@@ -40,6 +40,7 @@ type Log struct {
 
 	failure    atomic.Pointer[error]
 	onFailure  func(error)
+	priority   bool
 	onSync     func(took time.Duration)
 	onRepair   func(file string)
 	serve      atomic.Bool // ServeFollowers was called

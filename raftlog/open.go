@@ -23,7 +23,7 @@ func Open(opts Options) (*Log, error) {
 	l := &Log{
 		rewriting: newGate(), adm: newGate(), wmu: newGate(), smu: newGate(),
 		fs: opts.FS, dir: filepath.Clean(opts.Dir), logger: opts.Logger, now: opts.Now, maxEntry: opts.MaxEntryBytes,
-		onFailure: opts.OnFailure, onSync: opts.OnSync, onRepair: opts.OnRepair,
+		onFailure: opts.OnFailure, onSync: opts.OnSync, onRepair: opts.OnRepair, priority: opts.Priority,
 		tail: tailCache{limit: opts.TailCacheBytes, budget: opts.TailBudget},
 	}
 	l.settings.Store(&settings{opts.SegmentBytes, opts.SegmentAge, opts.Durability})

@@ -52,6 +52,8 @@ type Options struct {
 	// OnFailure is called once, when the log is poisoned, from the goroutine that found out. It must neither block nor
 	// call the log.
 	OnFailure func(error)
+	// Priority keeps appends from waiting behind those of other logs in a congested journal. It is for small entries.
+	Priority bool
 }
 
 // withDefaults fills in what was left out and checks the rest. The error wraps ErrInvalid.

@@ -180,6 +180,9 @@ func (l *Log) storeRun(logs []*raft.Log, mode syncMode) (int, error) {
 
 // writeRun writes frames behind the segment's last one. If a sync is to follow, a journal may keep them in memory.
 func (l *Log) writeRun(h *handle, r *run, mode syncMode) error {
+	if file, ok := h.file.(vfs.PriorityFile); ok && l.priority {
+		file.Prioritize()
+	}
 	if file, ok := h.file.(vfs.JournaledFile); ok && mode != syncNever {
 		l.behind.Store(uint64(r.frames[len(r.frames)-1].header.index))
 		_, err := file.WriteBehind(r.vec, h.seg.end)

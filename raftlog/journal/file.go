@@ -125,7 +125,7 @@ func (j *FS) admitsLocked(n *node, size, most int) bool {
 	cost, unit := n.cost(size), j.ring.copyMax()
 	bulk := size > unit/4 && n.journaled+cost > 16*unit
 	waiting := int64(j.copied+cost) + j.ring.queued.Load()
-	return !bulk && n.queued+n.pendingBytes+cost <= most && waiting <= j.ring.size/2
+	return !bulk && n.queued+n.pendingBytes+cost <= most && waiting <= j.ring.size/2 && !j.overtakes(n)
 }
 
 // recordLocked gives the journal a write, behind those that are pending.

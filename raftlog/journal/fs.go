@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
@@ -82,8 +83,9 @@ type node struct {
 	rel  string // the path as records have it; empty until it is needed
 	gone bool   // removed, or another file has its name
 
-	buffer   buffer // has its own locks
-	reserved int64  // up to where the file is known to be preallocated
+	buffer   buffer      // has its own locks
+	priority atomic.Bool // see overtakes
+	reserved int64       // up to where the file is known to be preallocated
 
 	// fresh: the name is not durable yet. content is the whole file then, unless it is large.
 	fresh, large bool

@@ -327,15 +327,22 @@ func (r *ring) failed(cause error) error {
 	return r.err
 }
 
-// settleSoon begins to sync the files when half of the journal is in use, so that nobody has to wait for room. The
-// caller has mu.
-func (r *ring) settleSoon() {
-	newest := r.live[len(r.live)-1]
-	used := newest.end - r.live[0].pos
+// usedLocked is how many bytes of the journal wait for a sync of the files.
+func (r *ring) usedLocked() int64 {
+	if len(r.live) == 0 {
+		return 0
+	}
+	used := r.live[len(r.live)-1].end - r.live[0].pos
 	if used < 0 {
 		used += r.size
 	}
-	if r.settles || used < r.size/2 {
+	return used
+}
+
+// settleSoon begins to sync the files when half of the journal is in use, so that nobody has to wait for room. The
+// caller has mu.
+func (r *ring) settleSoon() {
+	if r.settles || r.usedLocked() < r.size/2 {
 		return
 	}
 	r.settles = true

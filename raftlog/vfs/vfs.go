@@ -98,6 +98,12 @@ type JournaledFile interface {
 	PrepareSync() Commit
 }
 
+// PriorityFile is a JournaledFile whose syncs can overtake those of other files.
+type PriorityFile interface {
+	// Prioritize makes later writes durable by a sync of the file itself whenever a shared commit would be slow.
+	Prioritize()
+}
+
 // Commit is a group of writes that become durable together.
 type Commit interface {
 	// Wait returns when the writes are durable. Any number of goroutines may wait for commits, in any order. An error
