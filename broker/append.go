@@ -8,6 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/base/batching"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/partition"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // appendAdmitted is the step between package records and the replica, for every batch that is appended to a partition
@@ -30,4 +31,10 @@ func (b *Broker) batchingPolicy() *batching.Policy {
 	}
 	paused := func(d time.Duration) { b.metrics.BatchingPauses.Add(d.Seconds()) }
 	return &batching.Policy{Load: new(batching.CPU).Load, Paused: paused}
+}
+
+// mayPrioritize is transport.Config.MayPrioritize.
+func (b *Broker) mayPrioritize() bool {
+	n := b.nodeRef.Load()
+	return n != nil && n.Level() >= feature.PriorityConnections
 }

@@ -192,7 +192,7 @@ func (b *Broker) openStable(context.Context) error {
 func (b *Broker) openTransport(context.Context) error {
 	cfg := transport.Config{
 		Local: metadata.ServerAddress(b.cfg.ID), ClusterID: b.identity.ClusterID, Learned: b.identity.Learn,
-		Pledged: b.identity.Pledged, Migrated: b.inMigratedCluster,
+		Pledged: b.identity.Pledged, Migrated: b.inMigratedCluster, MayPrioritize: b.mayPrioritize,
 		Incarnation: b.identity.Incarnation(), Banned: b.bansPeer, OnBanned: b.onBanned,
 		Listener: b.peerLn, Dial: b.cfg.Seams.DialPeer, Resolve: b.resolve, Alive: b.peerAlive,
 		Logger:                b.log.Named("transport"),

@@ -136,7 +136,7 @@ func (t *Transport) impostor(nc net.Conn, from raft.ServerAddress) error {
 // serveConn reads requests until the connection fails. A newer connection of the same peer for the same purpose
 // replaces the older, which the peer has given up.
 func (t *Transport) serveConn(c *conn) {
-	if c.purpose == purposeData {
+	if c.purpose.live() {
 		c.answerer = newAnswerer(c)
 	}
 	older, ok := t.enlist(c)

@@ -223,7 +223,7 @@ func (c *conn) writeBatch(w *batchWriter) bool {
 	c.t.stats.BytesSent.Add(uint64(size))
 	switch {
 	case !c.dialled:
-	case c.purpose == purposeData:
+	case c.purpose.live():
 		c.t.stats.LiveBytes.Add(uint64(size))
 	case c.purpose == purposeCatchUp:
 		c.t.stats.CatchUpBytes.Add(uint64(size))
@@ -348,7 +348,7 @@ func (c *conn) dispatch(h header, payload []byte) error {
 		return c.dispatchReply(h, payload)
 	}
 	switch {
-	case (c.purpose == purposeData || c.purpose == purposeCatchUp) && h.kind == kindAppend:
+	case (c.purpose.live() || c.purpose == purposeCatchUp) && h.kind == kindAppend:
 		return c.serveAppend(h, payload)
 	case c.purpose == purposeControl && h.kind == kindHeartbeats:
 		return c.serveHeartbeats(h.flags, payload)

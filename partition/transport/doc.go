@@ -10,6 +10,7 @@
 //     and raft's own heartbeats of all groups, coalesced into one frame per HeartbeatWindow;
 //   - data: AppendEntries with entries or a commit index, of all groups (in a pipeline, those without entries may wait
 //     for HeartbeatWindow, to share a write);
+//   - priority: the same for groups with GroupOptions.Priority, whose small entries overtake the data;
 //   - call: broker-to-broker calls (Handle, Call);
 //   - snapshot: one short-lived connection per InstallSnapshot;
 //   - catch-up: AppendEntries to followers that are far behind, at a bounded rate (see catchup.go).

@@ -273,7 +273,7 @@ func (t *Transport) listen(now time.Duration) {
 		switch silent := now-t.lastHeard(c) > t.cfg.SilentAfter; {
 		case !silent:
 		case c.purpose != purposeControl:
-			if c.purpose == purposeData && !c.silent.Load() {
+			if c.purpose.live() && !c.silent.Load() {
 				c.silent.Store(t.distrust(c.peer))
 			}
 			if !t.hasControl(c.peer) {

@@ -20,7 +20,7 @@ type pendingFlush struct {
 // beginFlush has the flusher make the log durable up to an index. It returns false if the caller has to do that. In
 // either case the caller learns the outcome from its own call of flush.
 func (g *Group) beginFlush(index uint64) bool {
-	if !g.sharesSyncs() {
+	if !g.sharesSyncs() || g.opts.Priority { // the flusher may be waiting for many other groups
 		return false
 	}
 	shared := g.opts.PrepareFlush(index)

@@ -74,6 +74,8 @@ type GroupOptions struct {
 	// followers told of what is committed without waiting for a round of claims, if TellCommit is called when something
 	// was applied.
 	Prompt bool
+	// Priority lets the group's appends overtake those of other groups. It is for groups with small entries.
+	Priority bool
 }
 
 // Group is the raft.Transport of one Raft group. An idle Group has no goroutine.
@@ -239,7 +241,7 @@ func (g *Group) appendOnce(
 	id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
 	args.Entries = args.Entries[:fitting(args.Entries, g.t.cfg.MaxAppendBytes)]
-	c, err := g.t.connTo(target, purposeData, g.closed)
+	c, err := g.t.connTo(target, g.livePurpose(), g.closed)
 	if err != nil {
 		return err
 	}

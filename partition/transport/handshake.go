@@ -35,6 +35,7 @@ const (
 	purposeCall     purpose = 3
 	purposeSnapshot purpose = 4
 	purposeCatchUp  purpose = 5
+	purposePriority purpose = 6
 )
 
 func (p purpose) String() string {
@@ -49,6 +50,8 @@ func (p purpose) String() string {
 		return "snapshot"
 	case purposeCatchUp:
 		return "catch-up"
+	case purposePriority:
+		return "priority"
 	}
 	return fmt.Sprintf("purpose %d", uint8(p))
 }
@@ -178,7 +181,7 @@ func (t *Transport) answerHello(h hello, impostor error) welcome {
 	case h.max < t.oldestVersion():
 		w.text = fmt.Sprintf("broker %s was upgraded and cannot work with the release of broker %s: upgrade broker %s too",
 			t.cfg.Local, h.from, h.from)
-	case h.purpose < purposeControl || h.purpose > purposeCatchUp:
+	case h.purpose < purposeControl || h.purpose > purposePriority:
 		w.text = fmt.Sprintf("broker %s does not know connections for %s", t.cfg.Local, h.purpose)
 	case h.from == "" || h.from == t.cfg.Local:
 		w.text = fmt.Sprintf("a second broker says that it is broker %q", h.from)

@@ -23,7 +23,7 @@ type PeerEvent struct {
 	Peer    raft.ServerAddress
 	Up      bool
 	Inbound bool   // the peer had dialled us
-	Purpose string // "control", "data", "call" or "catch-up"
+	Purpose string // "control", "data", "priority", "call" or "catch-up"
 	Err     error  // why it was lost
 }
 
@@ -350,7 +350,7 @@ func (t *Transport) conns(of raft.ServerAddress) []*conn {
 func (t *Transport) connsWith(addr raft.ServerAddress) (out []*conn) {
 	t.mu.RLock()
 	p := t.peers[addr]
-	for use := purposeControl; use <= purposeCatchUp; use++ {
+	for use := purposeControl; use <= purposePriority; use++ {
 		if c := t.inbound[inboundKey{addr, use}]; c != nil {
 			out = append(out, c)
 		}

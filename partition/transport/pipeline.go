@@ -25,7 +25,7 @@ func (g *Group) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddres
 	if g.opts.MaxInflight < 2 || g.isFar(id) || g.quiet() {
 		return nil, raft.ErrPipelineReplicationNotSupported
 	}
-	c, err := g.t.connTo(target, purposeData, g.closed)
+	c, err := g.t.connTo(target, g.livePurpose(), g.closed)
 	if err != nil {
 		return nil, g.failure("pipeline", target, err)
 	}

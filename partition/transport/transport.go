@@ -42,6 +42,9 @@ type Config struct {
 	// Migrated says whether the cluster was migrated from the first release. Peers of releases that cannot take part in
 	// such a cluster are refused then. Nil means false.
 	Migrated func() bool
+	// MayPrioritize says whether all peers accept priority connections, which older releases refuse. Until then,
+	// GroupOptions.Priority uses the data connection. It must not block. Nil means false.
+	MayPrioritize func() bool
 	// Incarnation names this broker's data directory in handshakes. It may be empty.
 	Incarnation string
 	// Banned says whether a peer is refused because of the incarnation that it names, which is empty for older releases.

@@ -241,6 +241,9 @@ const (
 
 	// ExtendedSelectors: JMS selectors in the syntax that ActiveMQ adds, which older brokers cannot parse.
 	ExtendedSelectors Level = 11
+
+	// PriorityConnections: coordinators replicate over a connection of their own, which older brokers refuse.
+	PriorityConnections Level = 11
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.
