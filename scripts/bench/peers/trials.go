@@ -24,7 +24,7 @@ func toolTrial(bytes, shards int) trial {
 
 func consumeTrial(shards int, certs *certificates) trial {
 	label := consumeLabel(shards)
-	return trial{name: "consume, " + shardsText(shards), extra: time.Minute,
+	return trial{name: "consume, " + shardsText(shards), extra: time.Minute, earlier: true,
 		measure: func(r *run, ctx context.Context) error { return r.consumeByTool(ctx, shards) },
 		floor:   func(r *run, ctx context.Context) error { return r.fetchFloor(ctx, label, shards, certs) }}
 }
