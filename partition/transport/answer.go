@@ -71,7 +71,7 @@ func (s *served) awaitAndAnswer() {
 
 // release takes a request off the limits of the group and of the transport.
 func (g *Group) release(s *served) {
-	g.t.queued.leave(1, s.size)
+	g.receiveWindow().leave(1, s.size)
 	if s.apart {
 		g.apart.Add(-1)
 	}

@@ -23,7 +23,9 @@ func TestPriorityAppendsOvertakeABlockedDataConnection(t *testing.T) {
 			return nc, err
 		}
 	})
-	leader, follower := f.group(bulk.t, 2, GroupOptions{Priority: true}), f.group(bulkFollower.t, 2, GroupOptions{})
+	opts := GroupOptions{Priority: true}
+	leader, follower := f.group(bulk.t, 2, opts), f.group(bulkFollower.t, 2, opts)
+	follower.t.queued.force(follower.t.cfg.MaxQueuedBytes) // as if the other groups had used it up
 	go func() {
 		for rpc := range takeN(follower, 3) {
 			rpc.Respond(success, nil)

@@ -128,7 +128,7 @@ func (t *Transport) tryDeliver(s *served) (uint16, error) {
 	if !g.meant(s.h.target) {
 		return codeWrongServer, ErrWrongServer
 	}
-	if t.queued.tryEnter(s.size) != nil {
+	if g.receiveWindow().tryEnter(s.size) != nil {
 		return codeBusy, ErrBusy
 	}
 	if s.h.kind == kindAppend {
@@ -137,7 +137,7 @@ func (t *Transport) tryDeliver(s *served) (uint16, error) {
 	}
 	code, err := g.enqueue(s)
 	if code != codeOK {
-		t.queued.leave(1, s.size)
+		g.receiveWindow().leave(1, s.size)
 	}
 	return code, err
 }

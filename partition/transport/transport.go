@@ -71,7 +71,7 @@ type Config struct {
 	MaxSendBytes     int64 // waiting to be sent on one connection, and as much being read for it: 16 MiB
 	MaxCallBytes     int64 // requests of one peer being handled (one may exceed it): twice MaxFrameBytes
 	MaxSnapshotBytes int64 // longest snapshot accepted: 1 GiB
-	MaxConns         int   // accepted connections at a time: 1024
+	MaxConns         int   // accepted connections at a time: 1280
 	MaxCalls         int   // calls being handled at a time: 256
 
 	// CatchUpBytesPerSecond bounds what is sent to followers that are far behind, over all groups and peers: 32 MiB;
@@ -109,7 +109,7 @@ func (c *Config) setDefaults() {
 	setDefault(&c.MaxFrameBytes, 64<<20)
 	setDefault(&c.MaxQueuedBytes, 256<<20)
 	setDefault(&c.MaxSnapshotBytes, 1<<30)
-	setDefault(&c.MaxConns, 1024)
+	setDefault(&c.MaxConns, 1280)
 	setDefault(&c.MaxCalls, 256)
 	if c.CatchUpBytesPerSecond == 0 {
 		c.CatchUpBytesPerSecond = defaultCatchUpBytesPerSecond
@@ -177,6 +177,7 @@ type Transport struct {
 	start      time.Time
 	stats      counters
 	queued     window        // received requests that raft has not answered
+	reserved   window        // the same for groups with priority
 	slowLane   throttle      // of catch-up traffic
 	catchUpSet atomic.Int64  // see SetCatchUpRate
 	committed  atomic.Uint64 // bytes that the groups led here have committed, about
@@ -227,6 +228,7 @@ func New(cfg Config) (*Transport, error) {
 	t := &Transport{
 		cfg: cfg, log: cfg.Logger, start: time.Now(),
 		queued:   window{maxCount: 1 << 30, maxBytes: cfg.MaxQueuedBytes},
+		reserved: window{maxCount: 1 << 30, maxBytes: cfg.MaxQueuedBytes / 4},
 		slowLane: throttle{rate: cfg.CatchUpBytesPerSecond},
 		slots:    make(chan struct{}, cfg.MaxConns),
 		calls:    make(chan struct{}, cfg.MaxCalls),
@@ -313,7 +315,7 @@ func (t *Transport) Stats() Stats {
 		FramesSent: s.FramesSent.Load(), FramesReceived: s.FramesReceived.Load(),
 		BytesSent: s.BytesSent.Load(), BytesReceived: s.BytesReceived.Load(), Writes: s.Writes.Load(),
 		Heartbeats: s.Heartbeats.Load(), HeartbeatFrames: s.HeartbeatFrames.Load(),
-		Claims: s.Claims.Load(), Refused: s.Refused.Load(), QueuedBytes: t.queued.held(),
+		Claims: s.Claims.Load(), Refused: s.Refused.Load(), QueuedBytes: t.queued.held() + t.reserved.held(),
 		LiveBytes: s.LiveBytes.Load(), CatchUpBytes: s.CatchUpBytes.Load(),
 	}
 }
