@@ -83,6 +83,25 @@ func TestDrop(t *testing.T) {
 	})
 }
 
+func TestDropWithoutGCKeepsTheFiles(t *testing.T) {
+	t.Parallel()
+	s := start(t, externalCatalog(t), 1)
+	s.createFilled("t", settings.DeleteWithTopicKey, "true")
+	off := format.SetProperties(map[string]string{format.GCProperty: "false"})
+	entry := s.catalog.Table(broker.DefaultIcebergNamespace, "t")
+	s.ok(entry.Commit(t.Context(), format.Commit{Updates: []format.Update{off}}))
+	first, want := s.mustMetadata("t"), s.committed("t")
+	s.refused(s.admin.DropTable(t.Context(), "t", false), client.CodePolicyViolation, "--keep-files")
+
+	s.must(s.admin.DeleteTopic(t.Context(), "t"))
+	s.awaitNoTable("t")
+	// The next table of the name begins only when the removal has ended.
+	s.c.CreateTopic("t", 1, 1, tableSettings(settings.Raw)...)
+	s.c.Produce("t", 0, "v")
+	s.awaitEqual("t", 1)
+	s.wantRows(first, want)
+}
+
 func TestTableAsAReader(t *testing.T) {
 	t.Parallel()
 	s := start(t, builtinCatalog(t), 1, func(cfg *broker.Config) { cfg.MetricsAddr = "127.0.0.1:0" })

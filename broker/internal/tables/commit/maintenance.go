@@ -50,7 +50,10 @@ func (c *committer) maintain(ctx context.Context) {
 			c.orphansAt = c.nextOrphanTime(c.Now())
 		}
 	case c.expiryDue(now):
-		done := c.runTask(ctx, "expiring snapshots", &c.expiryProblem, c.expire)
+		done := len(maintain.Expire(c.table.Metadata, c.src.Settings.SnapshotRetention, now)) == 0
+		if !done {
+			done = c.runTask(ctx, "expiring snapshots", &c.expiryProblem, c.expire)
+		}
 		if done {
 			c.expireAt = c.Now().Add(c.MaintainEvery)
 		}
@@ -79,7 +82,7 @@ func (c *committer) expiryDue(now time.Time) bool {
 		return false
 	}
 	idle := now.Sub(time.UnixMilli(head.TimestampMs))
-	return idle > max(retention, 2*c.src.Settings.CommitEvery) && len(maintain.Expire(m, retention, now)) > 0
+	return idle > max(retention, 2*c.src.Settings.CommitEvery)
 }
 
 // runTask runs a task on the current version of the table. It returns false if another table has the worker.
@@ -144,6 +147,10 @@ func (c *committer) merge(ctx context.Context, cfg maintain.Config) error {
 	if snapshot == nil {
 		c.merged = began.Sub(time.UnixMilli(c.progress.CommittedMs)) > mergesEndAfter
 		return nil
+	}
+	// The commit repeats the retention of main from the last load, and another program may have changed it since.
+	if _, err := c.load(ctx); err != nil {
+		return err
 	}
 	return c.commit(ctx, format.AddSnapshot(*snapshot), began)
 }

@@ -72,6 +72,8 @@ func (c *committer) noteCommit() {
 
 // commitPending makes the round's data commit. After a failure, the files stay pending.
 func (c *committer) commitPending(ctx context.Context) (err error) {
+	// Another program may have added a tag or changed a retention during the round. No requirement can detect that.
+	c.stale = true
 	for range conflictsMax {
 		if c.stale {
 			if err := c.reload(ctx); err != nil {

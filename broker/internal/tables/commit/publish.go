@@ -10,6 +10,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/tables/convert"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/format"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/maintain"
 )
 
 // problemAgeMax is how long the text of a problem stays while the same step keeps failing. Errors name files and
@@ -138,6 +139,9 @@ func (c *committer) currentProgress() Progress {
 	}
 	p.Warning = cmp.Or(c.specWarning, c.mergeProblem.text, c.expiryProblem.text, c.orphanProblem.text)
 	m := c.table.Metadata
+	if c.src.Settings.Maintenance {
+		p.Warning = cmp.Or(p.Warning, maintain.ExpiryWarning(m))
+	}
 	p.TableUUID, p.Location, p.Next = m.UUID, m.Location, c.progress.next(len(c.src.Leaders))
 	p.Start = parseStart(m.Properties[StartProperty], len(p.Next))
 	p.Rows, p.ErrorRows, p.Missed = c.progress.Rows, c.progress.ErrorRows, c.progress.Missed

@@ -154,7 +154,7 @@ func (c *committer) create(ctx context.Context) (*format.Table, error) {
 		"write.format.default":                       "parquet",
 		"write.parquet.compression-codec":            "zstd",
 		"write.metadata.delete-after-commit.enabled": "true",
-		"write.metadata.previous-versions-max":       "100",
+		format.PreviousVersionsProperty:              "100",
 	}})
 	if errors.Is(err, format.ErrConflict) {
 		return c.load(ctx)

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// MetadataLogMax is the number of earlier metadata files that Apply keeps in the log.
+	// MetadataLogMax is the number of earlier metadata files that Apply keeps in the log, unless the table asks for more.
 	MetadataLogMax = 10
 	// VersionProperty chooses the format version of a new table. Catalogs do not store it.
 	VersionProperty = "format-version"
@@ -208,5 +208,5 @@ func (b *builder) logFile(base *Table) {
 	if base.MetadataLocation != "" {
 		b.MetadataLog = append(b.MetadataLog, MetadataLogEntry{base.MetadataLocation, base.Metadata.LastUpdatedMs})
 	}
-	b.MetadataLog = b.MetadataLog[max(0, len(b.MetadataLog)-MetadataLogMax):]
+	b.MetadataLog = b.MetadataLog[max(0, len(b.MetadataLog)-b.previousVersions()):]
 }

@@ -18,11 +18,14 @@ import (
 const filterBytesPerFile = 20
 
 // RemoveOrphans deletes the files that Flotilla has written for t, that t does not refer to, and that are older than
-// age. It deletes nothing unless it can read the manifests of all snapshots.
+// age. It deletes nothing unless the table allows garbage collection and it can read the manifests of all snapshots.
 //
 // t must have been loaded after the time that cfg.Now returns, and age must exceed the time from the upload of a file
 // to its commit.
 func RemoveOrphans(ctx context.Context, cfg Config, t *format.Table, age time.Duration) (deleted int, _ error) {
+	if !t.Metadata.GCEnabled() {
+		return 0, nil
+	}
 	cutoff := cfg.Now().Add(-age)
 	direct, tag := namesInMetadata(t), format.TagOf(t.Metadata.UUID)
 	isCandidate := func(f format.FileInfo) bool {

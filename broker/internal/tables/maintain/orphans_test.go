@@ -113,3 +113,13 @@ func TestAFileWithoutTheTagIsMergedAndStays(t *testing.T) {
 		t.Errorf("the table has %+v, and the store has %v", tb.dataFiles(), stored)
 	}
 }
+
+func TestNothingIsRemovedWithoutGC(t *testing.T) {
+	tb := newTable(t, "")
+	tb.append(1)
+	orphan := tb.write(1)[0].URI
+	tb.commit([]format.Update{format.SetProperties(map[string]string{format.GCProperty: "false"})})
+	if n := tb.removeOrphans(); n != 0 || !tb.stored()[orphan] {
+		t.Errorf("%d files were deleted", n)
+	}
+}

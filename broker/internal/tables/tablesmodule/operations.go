@@ -228,6 +228,10 @@ func (m *Module) planExternalRemoval(ctx context.Context, v *view, keepFiles boo
 	owner := ownerOf(t.Metadata)
 	switch {
 	case v.mayDrop(owner, t.Metadata.UUID):
+		if !keepFiles && !t.Metadata.GCEnabled() {
+			return nil, api.Errorf(api.CodePolicyViolation, "cannot delete the files of the table of topic %q, because it "+
+				"has %s=false: drop it with --keep-files", v.name, format.GCProperty)
+		}
 		return &state.Removal{ClusterID: v.clusterID, Topic: v.name, KeepFiles: keepFiles, External: true, Owner: owner,
 			Name: v.table.Name, TableUUID: t.Metadata.UUID}, nil
 	case hasTable(v.topic) && !v.isRenamed():

@@ -186,6 +186,10 @@ func (r *remover) removeExternal(ctx context.Context, e *catalog.Entry[state.Rem
 		// An earlier attempt may have dropped this topic's table and left its files, so the removal goes on.
 	default:
 		of.Location, of.TableUUID = t.Metadata.Location, t.Metadata.UUID
+		if !of.KeepFiles && !t.Metadata.GCEnabled() {
+			r.log.Warn("the files of a dropped table stay, because it has gc.enabled=false", "topic", of.Topic)
+			of.KeepFiles = true
+		}
 		if err := r.store(ctx, e); err != nil {
 			return err
 		}
