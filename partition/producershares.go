@@ -17,7 +17,8 @@ import (
 //     of the largest users, and a user with at most half as many as the largest loses none. No batch is refused for
 //     this.
 //  3. While memory is short, the leader forgets silent producers. It never forgets others to save memory, because their
-//     retries could be stored twice. It refuses a user's new producers beyond the allowance instead.
+//     retries could be stored twice. It refuses a user's new producers beyond the allowance instead. As a last
+//     resort it also refuses further users, since each would add an allowance.
 //
 // A producer is silent once this leader has served for silentAfter without a batch of it. The leader measures that on
 // its monotonic clock. The state machine's clocks would also count a time without a leader, in which no producer could
@@ -57,6 +58,13 @@ type ProducerAccount interface {
 	Limited(user string)
 	// Close takes back all charges.
 	Close()
+}
+
+// ProducerUserLimit is an optional interface of a ProducerAccount.
+type ProducerUserLimit interface {
+	// AdmitsUser reports whether another user may have producers in a partition in which so many users have some. It is
+	// asked only while Allowance is not 0.
+	AdmitsUser(users int) bool
 }
 
 // producerOwner is a user with producers in a table.
@@ -123,6 +131,15 @@ func (s *state) allowance() int {
 	return s.account.Allowance()
 }
 
+// admitsUser reports whether a user may have producers here. The caller holds mu.
+func (s *state) admitsUser(user string) bool {
+	limit, limited := s.account.(ProducerUserLimit)
+	if !limited || user == "" || s.producers.owners[user] != nil {
+		return true
+	}
+	return limit.AdmitsUser(len(s.producers.owners))
+}
+
 func (s *state) reportLimited(user string) {
 	if s.account != nil {
 		s.account.Limited(user)
@@ -152,6 +169,11 @@ func (s *sequencer) roomFor(user string) (expire []int64, _ error) {
 			s.state.reportLimited(user)
 			return nil, fmt.Errorf("%s: %w: the broker's memory is short, and the user has %d in this partition",
 				s.name, ErrTooManyProducers, owner.producers)
+		}
+		if !s.state.admitsUser(user) {
+			s.state.reportLimited(user)
+			return nil, fmt.Errorf("%s: %w: the broker's memory is short, and %d other users write to this partition",
+				s.name, ErrTooManyProducers, len(table.owners))
 		}
 	}
 	if table.len() < crowdedProducers || s.expiry != nil {

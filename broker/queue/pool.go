@@ -32,8 +32,9 @@ type MemoryPool struct {
 	limit   int64
 	warning *pool.Warning
 	used    atomic.Int64
+	peers   atomic.Pointer[map[string]Pressure] // see SetPeerPressures
 
-	mu      sync.Mutex // taken only to open and close accounts
+	mu      sync.Mutex // not taken to charge an account or to read its Pressure
 	tenants map[tenancy.Key]*tenantMemory
 }
 
@@ -70,10 +71,7 @@ func (p *MemoryPool) Open(topic string) *Account {
 	if p == nil {
 		return nil
 	}
-	return p.open(tenancy.Of(topic))
-}
-
-func (p *MemoryPool) open(key tenancy.Key) *Account {
+	key := tenancy.Of(topic)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	tenant := p.tenants[key]
@@ -82,7 +80,30 @@ func (p *MemoryPool) open(key tenancy.Key) *Account {
 		p.tenants[key] = tenant
 	}
 	tenant.accounts++
-	return &Account{pool: p, tenant: tenant}
+	return &Account{pool: p, tenant: tenant, topic: topic}
+}
+
+// OwnPressures returns the levels of the tenants that are beyond their share on this broker, by their topics' prefix.
+func (p *MemoryPool) OwnPressures() map[string]Pressure {
+	if p == nil {
+		return nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	levels := map[string]Pressure{}
+	for key, tenant := range p.tenants {
+		if level := p.pressureOn(tenant); level > WithinShare {
+			levels[key.Prefix()] = level
+		}
+	}
+	return levels
+}
+
+// SetPeerPressures replaces the levels that topics have on the brokers of their other replicas. The pool keeps the map.
+func (p *MemoryPool) SetPeerPressures(byTopic map[string]Pressure) {
+	if p != nil {
+		p.peers.Store(&byTopic)
+	}
 }
 
 // Account is one replica's part of a MemoryPool. It is safe for concurrent use. A nil Account counts nothing, and is
@@ -90,18 +111,19 @@ func (p *MemoryPool) open(key tenancy.Key) *Account {
 type Account struct {
 	pool   *MemoryPool
 	tenant *tenantMemory
+	topic  string
 
 	mu     sync.Mutex // before the pool's
 	bytes  int64
 	closed bool
 }
 
-// another opens a second Account of the same tenant.
+// another opens a second Account of the same topic.
 func (a *Account) another() *Account {
 	if a == nil {
 		return nil
 	}
-	return a.pool.open(a.tenant.key)
+	return a.pool.Open(a.topic)
 }
 
 // Add charges bytes, or takes a charge back if bytes is negative. It does nothing after Close.
@@ -115,7 +137,7 @@ func (a *Account) Add(bytes int64) {
 		return
 	}
 	a.add(bytes)
-	if bytes > 0 && a.Pressure() > WithinShare {
+	if bytes > 0 && a.pool.pressureOn(a.tenant) > WithinShare {
 		a.pool.warning.Log("tenant", a.tenant.key.Name(), "share", "tenant")
 	}
 }
@@ -146,12 +168,21 @@ func (a *Account) Close() {
 	}
 }
 
-// Pressure returns the level of the Account's tenant. It takes no lock.
+// Pressure returns the level of the Account's tenant, or that of its topic on another broker if that is higher.
+// It takes no lock.
 func (a *Account) Pressure() Pressure {
 	if a == nil {
 		return WithinShare
 	}
-	limit, tenant := a.pool.limit, a.tenant.used.Load()
+	own := a.pool.pressureOn(a.tenant)
+	if peers := a.pool.peers.Load(); peers != nil {
+		return max(own, (*peers)[a.topic])
+	}
+	return own
+}
+
+func (p *MemoryPool) pressureOn(t *tenantMemory) Pressure {
+	limit, tenant := p.limit, t.used.Load()
 	switch {
 	case 2*tenant > 5*limit:
 		return Exhausted
@@ -159,7 +190,7 @@ func (a *Account) Pressure() Pressure {
 		return BeyondDouble
 	case tenant > pool.Ceiling(limit):
 		return BeyondCeiling
-	case tenant > limit/8 && tenant > pool.TenantFactor*(limit-a.pool.used.Load()):
+	case tenant > limit/8 && tenant > pool.TenantFactor*(limit-p.used.Load()):
 		return BeyondShare
 	}
 	return WithinShare

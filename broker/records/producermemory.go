@@ -21,6 +21,9 @@ var producerAllowances = [...]int{
 	queue.Exhausted: 10,
 }
 
+// producerUsersMax is how many users may have producers in a partition at queue.Exhausted.
+const producerUsersMax = 16
+
 // ProducerMemory adds up the tables of idempotent producers of all replicas on a broker, by tenant.
 type ProducerMemory struct {
 	pool    *queue.MemoryPool
@@ -36,6 +39,9 @@ func NewProducerMemory(limitBytes int64, logger hclog.Logger) *ProducerMemory {
 // Usage returns the bytes that are charged, and the limit.
 func (m *ProducerMemory) Usage() (used, limit int64) { return m.pool.Usage() }
 
+// Pool returns the underlying pool, which is nil without a limit.
+func (m *ProducerMemory) Pool() *queue.MemoryPool { return m.pool }
+
 // Open returns an account for a replica of a topic, which the caller must close.
 func (m *ProducerMemory) Open(topic string) partition.ProducerAccount {
 	return producerAccount{m.pool.Open(topic), topic, m.warning}
@@ -48,6 +54,10 @@ type producerAccount struct {
 }
 
 func (a producerAccount) Allowance() int { return producerAllowances[a.Pressure()] }
+
+func (a producerAccount) AdmitsUser(users int) bool {
+	return users < producerUsersMax || a.Pressure() < queue.Exhausted
+}
 
 func (a producerAccount) Limited(user string) {
 	tenant, topic := tenancy.Split(a.topic)

@@ -77,6 +77,43 @@ func TestAllowanceAtAnyPressure(t *testing.T) {
 	}
 }
 
+// However many users write, the smallest allowances of a replica add up to a constant.
+func TestSmallestProducerAllowancesOfAReplica(t *testing.T) {
+	const limit, most = 1 << 20, 42 << 10
+	memory := records.NewProducerMemory(limit, hclog.NewNullLogger())
+	others := memory.Open("others")
+	others.Add(3 * limit)
+	c := partitiontest.New(t, partitiontest.Options{Brokers: 1,
+		Configure: func(_ *partitiontest.Broker, cfg *partition.Config) {
+			cfg.MayExpireProducers = func() bool { return true }
+			cfg.OpenProducerAccount = func() partition.ProducerAccount { return memory.Open("t") }
+		}})
+	leader := c.Leader(1).Replica(1)
+	write := func(id int64) (partition.AppendResult, error) { // each user has 20 producers
+		user := fmt.Sprintf("%0257d", id/20)
+		return leader.Append(t.Context(), partition.AppendRequest{Batch: firstBatch(id + 1), User: user})
+	}
+	for id := range int64(1000) {
+		var want error
+		if id/20 >= 16 || id%20 >= 10 {
+			want = partition.ErrTooManyProducers
+		}
+		if _, err := write(id); !errors.Is(err, want) {
+			t.Fatalf("producer %d: got %v, want %v", id, err, want)
+		}
+	}
+	if res, err := write(0); err != nil || !res.Duplicate {
+		t.Errorf("the retry of a known producer: %+v, %v", res, err)
+	}
+	others.Close()
+	if used, _ := memory.Usage(); used > most {
+		t.Errorf("the replica is charged %d bytes", used)
+	}
+	if _, err := write(999); err != nil {
+		t.Errorf("a further user without pressure: %v", err)
+	}
+}
+
 // produceAs sends the first batches of count producers to a topic in one Kafka request, and counts the refusals.
 func produceAs(t *testing.T, c *brokertest.Cluster, topic string, first, count int64) (refused int) {
 	req := &kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: 60_000,

@@ -84,6 +84,9 @@ type Host struct {
 	FullDisks func() []api.BrokerID
 	// CheckDisk returns CodeStorageFull while this broker's replica of a partition refuses records because of its disk.
 	CheckDisk func(api.TopicPartition) error
+	// UnattendedPulsarState lists the partitions that this broker leads under memory pressure, and whose deduplication
+	// state the listener has not loaded.
+	UnattendedPulsarState func() []api.TopicPartition
 	// CertificateExpires returns when the broker's certificate expires, or the zero time if it has none.
 	CertificateExpires func() time.Time
 	// Secured is true if all clients authenticate and ACLs apply.

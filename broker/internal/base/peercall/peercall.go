@@ -32,6 +32,7 @@ const (
 	BrokerAddress  = 0x0970
 	LoadReport     = 0x0A40
 	LoadUsage      = 0x0A00
+	LoadPressure   = 0x0A01
 )
 
 // The connections and producers of all protocols.
@@ -267,6 +268,7 @@ var names = map[uint16]string{
 	TablesConvert:         "tables.convert",
 	LoadReport:            "load.report",
 	LoadUsage:             "load.usage",
+	LoadPressure:          "load.pressure",
 	ReplicasStatus:        "replicas.status",
 	ReplicasDigests:       "replicas.digests",
 	ReplicasCondemn:       "replicas.condemn",

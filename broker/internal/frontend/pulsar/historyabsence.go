@@ -9,8 +9,11 @@ import (
 // a daily job may use the same name and the same sequence IDs in each run.
 const absentRounds = int32(6 * time.Hour / expiryInterval)
 
-// connected returns the names of the topic's producers.
+// connected returns the names of the topic's producers. A nil topic has none.
 func (t *topic) connected() map[string]bool {
+	if t == nil {
+		return nil
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	names := make(map[string]bool, len(t.members))

@@ -60,6 +60,8 @@ type listener struct {
 
 	mu     sync.Mutex
 	topics map[pulsar.Leader]*topic
+	// histories has those of all topics, and those that relieveHistories has loaded.
+	histories map[pulsar.Leader]*history
 }
 
 func start(front *server.Server, h server.Host) error {
@@ -68,6 +70,7 @@ func start(front *server.Server, h server.Host) error {
 		return errors.New("--pulsar-max-message-bytes must be a size of at least 1KiB")
 	}
 	s := &listener{Server: front, host: h, admin: admin.New(front, h), topics: map[pulsar.Leader]*topic{},
+		histories:  map[pulsar.Leader]*history{},
 		maxMessage: int(min(size, int64(max(h.MaxMessageBytes-2*framePadding, h.MaxMessageBytes/2))))}
 	s.admin.BatchBytes = max(s.admin.BatchBytes, min(s.maxMessage*3/2, h.MaxMessageBytes))
 	s.handleMemory = front.NewPool("handles", cmp.Or(front.Plan.Limit/8, handleMemoryDefault))
@@ -76,6 +79,7 @@ func start(front *server.Server, h server.Host) error {
 	front.Pools = append(front.Pools, s.watchers.usage)
 	s.Go(func() { h.FollowTopics(s.Stopping, s.metadataChanged) })
 	s.Go(s.followPolicies)
+	s.Go(s.relieveHistories)
 	front.HandleTCP(s.serve)
 	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/admin"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
@@ -34,13 +33,7 @@ func (s *listener) topicOf(leader pulsar.Leader, at target) (*topic, error) {
 		return t, nil
 	}
 	found := at.broker.Metadata([]string{at.Topic.Topic}).Topics
-	if len(found) != 1 || int(at.Partition) >= len(found[0].Partitions) ||
-		pulsar.LedgerOf(found[0].Incarnation) != leader.Ledger() {
-		return nil, errMoved
-	}
-	name, _ := s.host.TopicName(found[0].ID) // with its tenant's prefix
-	h, err := loadHistory(leader, s.host.Unchecked, api.TopicPartition{Topic: name, Partition: at.Partition},
-		found[0].Partitions[at.Partition].ID)
+	h, err := s.historyOf(leader, found, at.Partition)
 	if err != nil {
 		return nil, err
 	}
@@ -48,10 +41,7 @@ func (s *listener) topicOf(leader pulsar.Leader, at target) (*topic, error) {
 	t := &topic{ctx: ctx, id: found[0].ID, history: h, policies: at.Topic}
 	s.topics[leader] = t
 	s.resetIfOff(t)
-	leading, stop := context.WithCancel(s.Stopping)
-	s.Go(func() { h.keepExpiring(leading, t.connected) })
 	s.Go(func() {
-		defer stop()
 		if await(s.Stopping, leader.Done()) == nil {
 			end(errMoved)
 			s.forget(leader)
@@ -64,6 +54,7 @@ func (s *listener) forget(leader pulsar.Leader) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.topics, leader)
+	delete(s.histories, leader)
 }
 
 // join admits a producer, queues it or refuses it.

@@ -46,6 +46,30 @@ func (l *leader) AdmitProducer(names int) error {
 
 func (l *leader) SilentProducersMax() int { return l.allowance().silent }
 
+// UnattendedState lists the writable partitions that this broker leads under memory pressure, and whose producer state
+// nobody has read in this term. Such state shrinks only after the listener has loaded it.
+func (s *Service) UnattendedState() (list []api.TopicPartition) {
+	for _, h := range s.route.Replicas().All() {
+		q, ok := h.Service().(*queue.Service)
+		if !ok {
+			continue
+		}
+		c, ok := q.Companion().(*companion)
+		if !ok || c.account.Pressure() == queue.WithinShare || len(c.Producers()) == 0 {
+			continue
+		}
+		log := h.Open()
+		if log == nil || log.ReadOnly() {
+			continue
+		}
+		l := c.current(s, h, log)
+		if l != nil && (!l.producersRead.Load() || l.producersStale.Load()) {
+			list = append(list, h.TP)
+		}
+	}
+	return list
+}
+
 // recharge follows each change of acked and pages. The machine charges those of a durable subscription. The first range
 // of a non-durable one is part of its consumer's charge.
 func (s *subscription) recharge() {
