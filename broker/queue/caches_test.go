@@ -210,7 +210,7 @@ func TestNewSubscriptionsUnderPressure(t *testing.T) {
 			}
 			p.apply(encoded(&Seek{Group: fmt.Sprint(i)}))
 		}
-		if err := p.service.AdmitSubscription("new"); api.CodeOf(err) != api.CodeStorageFull {
+		if err := p.service.AdmitSubscription("new"); api.CodeOf(err) != api.CodePolicyViolation {
 			t.Errorf("a new subscription: %v", err)
 		}
 		for _, name := range []string{"", "0", "named"} {

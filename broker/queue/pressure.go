@@ -83,7 +83,7 @@ func (g *group) baselineAt(pressure Pressure) baseline {
 	return baseline{pressure, min(g.baseline.open, g.openCount())}
 }
 
-// AdmitSubscription returns CodeStorageFull if a group does not exist in the partition, and there is no memory for
+// AdmitSubscription returns CodePolicyViolation if a group does not exist in the partition, and there is no memory for
 // another. It is not for a subscription that exists elsewhere and only begins in an added partition.
 func (s *Service) AdmitSubscription(name string) error {
 	pressure := s.cfg.Account.Pressure()
@@ -93,7 +93,9 @@ func (s *Service) AdmitSubscription(name string) error {
 	if s.SubscriberCount() < allowances[pressure].groups || slices.Contains(s.cfg.Settings("").Only, name) {
 		return nil
 	}
-	return s.shareUsed("messages have been acknowledged or subscriptions deleted")
+	return api.Errorf(api.CodePolicyViolation,
+		"%s: the tenant has used up its share of the broker's memory for subscriptions: acknowledge messages or delete "+
+			"subscriptions before creating another", s.cfg.Partition.Name())
 }
 
 // AdmitSend returns CodeStorageFull if the partition should take no more messages until deduplication IDs have expired.

@@ -29,7 +29,7 @@ func TestSmallestAllowancesOfAReplica(t *testing.T) {
 				p.hoard()
 				for i := range 100 {
 					req := TakeRequest{Group: fmt.Sprint(i / 3), Max: 1000, MaxBytes: 1 << 20}
-					if api.CodeOf(p.service.AdmitSubscription(req.Group)) == api.CodeStorageFull {
+					if api.CodeOf(p.service.AdmitSubscription(req.Group)) == api.CodePolicyViolation {
 						continue
 					}
 					got, err := p.service.Take(t.Context(), req)

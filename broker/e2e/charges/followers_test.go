@@ -55,7 +55,7 @@ func TestLeaderHeedsTheMemoryOfAFollower(t *testing.T) {
 	term, err := leader.ProducePulsar(t.Context(), tp)
 	f.must(err)
 	f.must(term.SaveProducerState(t.Context(), make([]byte, 200<<10)))
-	awaitRefusal(api.CodeStorageFull, 1, newSubscription)
+	awaitRefusal(api.CodePolicyViolation, 1, newSubscription)
 	service, _ := ops.Find[*dispatch.Service](leader)
 	if got := service.UnattendedState(); !slices.Equal(got, []api.TopicPartition{tp}) {
 		t.Errorf("the partitions with unattended Pulsar state are %v", got)
