@@ -288,7 +288,7 @@ func TestSmallestAllowanceDeliversEverything(t *testing.T) {
 				p.sendWith(5, record.Due(time.Now().Add(time.Minute)))
 			}
 			held := p.hoard()
-			if p.openMessages() > allowances[Exhausted].open {
+			if p.openMessages() > allowances[Exhausted].open*5/4 { // with the reserve
 				t.Errorf("%s: %d messages are open", name, p.openMessages())
 			}
 			n := p.acceptAll(held)

@@ -71,6 +71,7 @@ func (p *pass) beginAt(g *group, now int64) {
 	p.deal.ev.Next = g.next
 	p.deal.ev.UpTo = g.next
 	p.room = min(g.room(&p.settings), giveAtOnce)
+	p.laneReserve = g.laneReserve(now, &p.settings)
 	p.clock = now
 	if n := len(g.seen.order); n > 0 {
 		p.lastSeenMs = g.seen.order[n-1].At

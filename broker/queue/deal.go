@@ -179,6 +179,7 @@ type pass struct {
 	blocked   bool         // a message is there that customers could have
 	expires   int64        // when the first of those expires; 0: none does
 
+	laneReserve int   // replaces room once the pass has looked at new messages: see reserve.go
 	failingLast bool  // see putBehind
 	lastSeenMs  int64 // the time of the last message with a deduplication ID
 }

@@ -105,6 +105,7 @@ func (d *desk) byPriority(log Records, p *pass, free []message, lanes map[uint8]
 	if err != nil {
 		return err
 	}
+	p.room = max(p.room, p.laneReserve)
 	if p.preventsStarvation() {
 		return d.withoutStarvation(log, p, free, now)
 	}

@@ -129,6 +129,9 @@ func (g *group) pageRoom(now int64, settings *Settings) int {
 		return 0
 	}
 	if room <= 0 && g.nearing(now) { // the rest of the room is for new messages, but these must not overtake for ever
+		if g.openCount() >= most {
+			return g.reserve(now, settings)
+		}
 		return min(most-g.openCount(), enough)
 	}
 	return room

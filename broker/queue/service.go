@@ -477,6 +477,7 @@ func (s *Service) Ready(name string) (n int, next time.Time, err error) {
 			fresh := matches.readable(max(g.next, offsets.LogStart)) + g.waiting()
 			n = int(min(int64(n)+fresh, readyMax))
 		} else if settings.pressure > WithinShare {
+			n += int(min(g.waiting(), int64(g.laneReserve(now, &settings))))
 			poll := time.Now().Add(pressurePoll)
 			if next.IsZero() || poll.Before(next) {
 				next = poll

@@ -48,11 +48,11 @@ func TestSmallestAllowancesOfAReplica(t *testing.T) {
 				}
 			}
 			hoardAll()
-			wake.Pause(t.Context(), 2*time.Minute)
-			hoardAll()
 			if len(delivered) != allowances[Exhausted].groups {
 				t.Errorf("%s: %d subscriptions have got messages", name, len(delivered))
 			}
+			wake.Pause(t.Context(), 2*time.Minute)
+			hoardAll()
 		})
 	}
 }
