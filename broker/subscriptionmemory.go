@@ -18,9 +18,14 @@ func (b *Broker) exchangePressure(subscriptions *queue.MemoryPool) {
 	if subscriptions == nil {
 		return
 	}
+	levels := b.metrics.MemoryPressure()
+	observe := func(name string, local, peer queue.Pressure) {
+		levels.WithLabelValues(name, "local").Set(float64(local))
+		levels.WithLabelValues(name, "peer").Set(float64(peer))
+	}
 	exchange := pressure.New(b.route, map[string]*queue.MemoryPool{
 		queue.MemoryPoolName: subscriptions, records.ProducerPoolName: b.producerMemory.Pool(),
-	})
+	}, observe)
 	b.runWhenReady("memory pressure", exchange.Run)
 }
 

@@ -60,6 +60,7 @@ func describeAll(t *testing.T) []described {
 	s.Look(nil)
 	s.LookAtMirrors(nil, nil)
 	s.LookAtSecrets(nil)
+	s.MemoryPressure()
 	s.LookAtBacklogs(nil)
 	s.LookAtMQTT(nil)
 	s.LookAtPulsar(nil, nil)

@@ -91,6 +91,8 @@ type Plan struct {
 	Mirrors bool
 	// Promotions has an operator promote the mirrors of a second cluster, and switch over to it and back.
 	Promotions bool
+	// Pressure leaves one broker short of memory for queues and producers, so that it throttles the other leaders.
+	Pressure bool
 	// Newcomers connects a new client to each broker while it starts.
 	Newcomers bool
 	// Loss, unless it is nil, replaces the workload and the faults by the loss of a quorum and its recovery.

@@ -177,12 +177,14 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"new clients", r.startNewcomers},
 		{"reader in a rack", r.startRackReader},
 		{"skewed traffic", r.startBalance},
+		{"memory pressure", r.startPressure},
 		{"tiering", r.startTiering},
 		{"faults", func() error { return r.strike(fork(rng)) }},
 		{"healing", r.healAll},
 		{"serving", r.served},
 		{"even load", r.endBalance},
 		{"health", r.healthy},
+		{"throttled leaders", r.throttled},
 		{"end of backups", r.awaitBackups},
 		{"end of promotions", r.awaitPromotions},
 		{"scrub", r.scrubbed},
@@ -249,6 +251,9 @@ func (r *run) tune(cfg *broker.Config) {
 	if r.plan.Iceberg {
 		cfg.Seams.ObjectStore = r.tiers.store
 		cfg.Seams.TableOrphanAge, cfg.Seams.TableMaintainEvery = r.plan.OrphanAge, second
+	}
+	if r.plan.Pressure {
+		limitMemory(cfg)
 	}
 	if r.plan.Routing {
 		r.watchTopology(cfg)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 func TestLeaderHeedsTheMemoryOfAFollower(t *testing.T) {
 	c := brokertest.Start(t, brokertest.Options{Brokers: 3, Tune: func(cfg *broker.Config) {
 		cfg.Memory.LimitBytes = 1 << 30
+		cfg.MetricsAddr = "127.0.0.1:0"
 	}})
 	f := &fixture{T: t}
 	c.CreateTopic("t", 1, 3)
@@ -56,6 +58,23 @@ func TestLeaderHeedsTheMemoryOfAFollower(t *testing.T) {
 	f.must(err)
 	f.must(term.SaveProducerState(t.Context(), make([]byte, 200<<10)))
 	awaitRefusal(api.CodePolicyViolation, 1, newSubscription)
+	awaitLevel := func(b *broker.Broker, source string, level int) {
+		want := fmt.Sprintf(`flotilla_memory_pressure_level{pool="subscription_state",source=%q} %d`, source, level)
+		c.Eventually(want, func() error {
+			if !strings.Contains(metricsOf(t, b), want) {
+				return errors.New("the metrics differ")
+			}
+			return nil
+		})
+	}
+	awaitLevel(c.Broker(follower), "local", 4)
+	awaitLevel(leader, "peer", 4)
+	awaitLevel(leader, "local", 0)
+	err = leader.SeekQueue(t.Context(), api.QueueRef{Queue: "t", Subscription: "new"},
+		api.QueuePosition{Kind: api.PositionEarliest})
+	if api.CodeOf(err) != api.CodePolicyViolation {
+		t.Errorf("a seek that begins a subscription: %v", err)
+	}
 	service, _ := ops.Find[*dispatch.Service](leader)
 	if got := service.UnattendedState(); !slices.Equal(got, []api.TopicPartition{tp}) {
 		t.Errorf("the partitions with unattended Pulsar state are %v", got)
@@ -64,6 +83,7 @@ func TestLeaderHeedsTheMemoryOfAFollower(t *testing.T) {
 	c.Crash(follower)
 	c.Eventually("a new producer without the follower", newProducer)
 	c.Eventually("a new subscription without the follower", newSubscription)
+	awaitLevel(leader, "peer", 0)
 	if got := service.UnattendedState(); got != nil {
 		t.Errorf("without pressure, the partitions with unattended Pulsar state are %v", got)
 	}

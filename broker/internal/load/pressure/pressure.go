@@ -65,18 +65,22 @@ type received struct {
 	byTenant map[string][]level
 }
 
+// Observer is told the highest levels of a pool in each round: on this broker, and among the reports that apply to it.
+type Observer func(pool string, local, peer queue.Pressure)
+
 // Exchange sends the reports of one broker, and applies those of the others.
 type Exchange struct {
-	route *route.Router
-	pools map[string]*queue.MemoryPool
+	route   *route.Router
+	pools   map[string]*queue.MemoryPool
+	observe Observer
 
 	mu      sync.Mutex
 	reports map[api.BrokerID]received
 }
 
 // New returns an Exchange that accepts reports. The names of the pools are part of the protocol between brokers.
-func New(r *route.Router, pools map[string]*queue.MemoryPool) *Exchange {
-	e := &Exchange{route: r, pools: pools, reports: map[api.BrokerID]received{}}
+func New(r *route.Router, pools map[string]*queue.MemoryPool, observe Observer) *Exchange {
+	e := &Exchange{route: r, pools: pools, observe: observe, reports: map[api.BrokerID]received{}}
 	methodReport.Handle(r.Peers, e.receive)
 	return e
 }
@@ -138,8 +142,17 @@ func (e *Exchange) apply(partitions iter.Seq[*metadata.Partition]) {
 	defer e.mu.Unlock()
 	maps.DeleteFunc(e.reports, func(_ api.BrokerID, r received) bool { return time.Since(r.at) > lifetime })
 	for name, pool := range e.pools {
-		pool.SetPeerPressures(e.byTopic(name, partitions))
+		reported := e.byTopic(name, partitions)
+		pool.SetPeerPressures(reported)
+		e.observe(name, highest(pool.OwnPressures()), highest(reported))
 	}
+}
+
+func highest(levels map[string]queue.Pressure) (most queue.Pressure) {
+	for _, l := range levels {
+		most = max(most, l)
+	}
+	return most
 }
 
 // byTopic needs e.mu. It lowers a level of a later release to the highest one that it knows.

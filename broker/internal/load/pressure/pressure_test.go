@@ -24,7 +24,7 @@ func FuzzCalls(f *testing.F) {
 
 func newExchange() *Exchange {
 	log := hclog.NewNullLogger()
-	return &Exchange{reports: map[api.BrokerID]received{},
+	return &Exchange{reports: map[api.BrokerID]received{}, observe: func(string, queue.Pressure, queue.Pressure) {},
 		pools: map[string]*queue.MemoryPool{"a": queue.NewMemoryPool(1000, log), "b": queue.NewMemoryPool(1000, log)}}
 }
 
