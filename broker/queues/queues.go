@@ -87,7 +87,7 @@ func New(r *route.Router, cfg Config) *Queues {
 	q := &Queues{
 		route: r, cfg: cfg, spread: spread{source: *rand.NewPCG(uint64(r.ID), 0)},
 		takes:   calls.NewBatches(methodTake, r.Peers, takePatience*r.CallTimeout),
-		settles: calls.NewBatches(methodSettle, r.Peers, r.CallTimeout),
+		settles: calls.NewBatches(methodSettle, r.Peers, settlePatience*r.CallTimeout),
 
 		lookouts:      lookouts{by: map[api.QueueRef]*lookout{}},
 		views:         views{by: map[string]*heldView{}},

@@ -113,6 +113,11 @@ func byPartition(list []api.Settlement) map[int32][]int {
 	return by
 }
 
+// settlePatience is how many call timeouts a settlement waits for a leader that has not been replaced. Each attempt is
+// a new write behind the earlier ones, so none succeeds while writes take longer than this. A leader that is fast
+// enough to deliver messages must be able to settle them.
+const settlePatience = takePatience
+
 // settleAnywhere asks the leader of a partition. While there is none, or it does not answer, it is tried again until
 // ctx ends: what a worker has done must not be done again because a leader has changed.
 func (q *Queues) settleAnywhere(ctx context.Context, req settleRequest) ([]*api.Error, error) {
