@@ -2,16 +2,20 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/partition/transport"
 )
 
 const (
 	// clocksEvery is how often a broker compares its clock with those of the others.
 	clocksEvery = 10 * time.Second
-	// clocksAgain takes the place of clocksEvery while the broker is outvoted.
+	// clocksAgain takes the place of clocksEvery while the broker is outvoted. It also follows a failed call.
 	clocksAgain = 100 * time.Millisecond
 	// clocksSame is how far two clocks may differ and leave no doubt.
 	clocksSame = time.Second
@@ -33,7 +37,7 @@ func (b *Broker) askClocks() (ahead []time.Duration) {
 			continue
 		}
 		wg.Go(func() {
-			ms, err := methodClock.Call(ctx, b.transport, metadata.ServerAddress(id), struct{}{})
+			ms, err := b.askClock(ctx, id)
 			if err != nil {
 				return
 			}
@@ -51,6 +55,21 @@ func (b *Broker) askClocks() (ahead []time.Duration) {
 	}
 	wg.Wait()
 	return ahead
+}
+
+// askClock returns another broker's time in Unix ms. The first comparison repeats a failed call until ctx ends, because
+// connections are still being made, and there is no earlier result to fall back on.
+func (b *Broker) askClock(ctx context.Context, id api.BrokerID) (int64, error) {
+	for {
+		ms, err := methodClock.Call(ctx, b.transport, metadata.ServerAddress(id), struct{}{})
+		if err == nil || errors.Is(err, transport.ErrNoHandler) || b.gate.IsOpen() {
+			return ms, err
+		}
+		wake.Pause(ctx, clocksAgain)
+		if ctx.Err() != nil {
+			return 0, err
+		}
+	}
 }
 
 // watchClock makes the first comparison of clocks, and starts the goroutine that makes the later ones. It is called

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -186,6 +187,7 @@ type wrongStart struct {
 	*brokertest.Cluster
 	clock  jumpy
 	slow   sync.RWMutex // locked while the other brokers do not tell their clocks
+	asked  atomic.Int32 // the reads of their clocks that wait for slow
 	answer func()       // lets them tell, after restart
 }
 
@@ -197,6 +199,8 @@ func newWrongStart(t *testing.T, tune func(*broker.Config)) *wrongStart {
 		s.Clock, s.ClocksWait = w.clock.Now, brokertest.Patience
 		if cfg.ID != 1 {
 			s.Now, s.Clock = time.Now, func() time.Time {
+				w.asked.Add(1)
+				defer w.asked.Add(-1)
 				w.slow.RLock()
 				defer w.slow.RUnlock()
 				return time.Now()
@@ -252,6 +256,40 @@ func TestWrongClockAtTheStart(t *testing.T) {
 	}
 	if len(c.ReadAll("t", 0)) != 1 {
 		t.Error("retention has dropped a new record")
+	}
+}
+
+// TestWrongClockAndLostCallsAtTheStart: a broker with a wrong clock loses its connections while it asks for the time.
+func TestWrongClockAndLostCallsAtTheStart(t *testing.T) {
+	t.Parallel()
+	c := newWrongStart(t, func(*broker.Config) {})
+	ctx, cancel := c.Context()
+	defer cancel()
+	req := api.CreateTopicRequest{Name: "jobs", Assignment: [][]api.BrokerID{{2}}}
+	if _, err := c.Broker(2).CreateTopic(ctx, req); err != nil {
+		t.Fatal(err)
+	}
+	c.restart(ctx)
+	c.Eventually("both brokers are asked for the time", func() error {
+		if n := c.asked.Load(); n < 2 {
+			return fmt.Errorf("%d are", n)
+		}
+		return nil
+	})
+	c.Isolate(1)
+	sent, err := c.Broker(1).SendMessages(ctx, "jobs", []api.Message{{Value: []byte("early")}})
+	if err == nil || !api.CodeOf(err).Retriable() || !strings.Contains(err.Error(), "clock") {
+		t.Fatalf("a message was not refused before the comparison: %+v, %v", sent, err)
+	}
+	c.Heal(1)
+	c.answer()
+	c.AwaitReady(1)
+	sent, err = c.Broker(1).SendMessages(ctx, "jobs", []api.Message{{Value: []byte("job")}})
+	if err != nil || sent[0].Err != nil {
+		t.Fatal(sent, err)
+	}
+	if at := time.UnixMilli(c.ReadAll("jobs", 0)[0].TimestampMs); time.Since(at).Abs() > time.Hour {
+		t.Errorf("the message has the time %s", at)
 	}
 }
 

@@ -32,7 +32,11 @@ func (q *Queues) SendWithOptions(
 		return nil, err
 	}
 	if !q.route.Synced() {
-		q.cfg.Sync(ctx) // the broker's clock may be wrong, and not compared yet. Without a quorum it has to do.
+		compared := q.cfg.Sync(ctx) // a message would keep the time of a wrong clock
+		if !compared {
+			return nil, api.Errorf(api.CodeLeaderNotAvailable,
+				"broker %d has just started and cannot confirm its clock yet: try again shortly", q.route.ID)
+		}
 	}
 	ctx, cancel := q.route.Deadline(ctx)
 	defer cancel()
