@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// demandGrace is how long a consumer with credit left counts as waiting between two calls of Await.
+	// demandGrace is how long a consumer with credit left counts as waiting between two calls of Await, unless the
+	// second one is promised.
 	demandGrace = 250 * time.Millisecond
 	// demandBatch is the number of messages from which a full answer suggests that the consumer has more credit.
 	demandBatch = 128
@@ -23,6 +24,9 @@ type demand struct {
 	from   record.Offset // the end of the log when the consumer began to wait
 	until  time.Time     // zero during Await
 	credit int
+	// While both are set, the wait outlasts until. So a broker that is slow to call Await discards no message.
+	caughtUp bool // the consumer's last look has left the queue empty
+	promised bool // see PromiseAwait
 }
 
 // look is the time and the end of the log just before a consumer looks for messages.
@@ -43,7 +47,34 @@ func (d *demand) current() (since int64, from record.Offset, credit int) {
 }
 
 func (d *demand) active() bool {
-	return d.since > 0 && (d.until.IsZero() || !time.Now().After(d.until))
+	held := d.until.IsZero() || d.caughtUp && d.promised
+	return d.since > 0 && (held || !time.Now().After(d.until))
+}
+
+func (d *demand) promise(promised bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.active() { // a wait that has ended must not resume
+		d.since = 0
+	}
+	d.promised = promised
+}
+
+// beginEarly begins a wait that lasts only while Await is promised.
+func (d *demand) beginEarly(began look, credit int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.active() {
+		d.renew(began, began.at, credit)
+	}
+	d.promised = true
+}
+
+// fallBehind notes that the consumer cannot get new messages.
+func (d *demand) fallBehind() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.caughtUp = false
 }
 
 func (d *demand) begin(began look, credit int) {
@@ -57,6 +88,7 @@ func (d *demand) renew(began look, until time.Time, credit int) {
 		d.from = began.end
 	}
 	d.since, d.until, d.credit = began.at.UnixMilli(), until, credit
+	d.caughtUp = true
 }
 
 // awaitsNew reports whether a waiting consumer gets a new message that has expired. The message must have arrived
@@ -83,13 +115,41 @@ func (d *demand) served(req TakeRequest, began look, got []Message) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch n := len(got); {
+	case n == 0 && d.promised && d.active(): // a consumer has joined since the call was cancelled
+		d.until = time.Now()
 	case n == 0, n == req.Max && n < demandBatch:
 		d.since = 0
 	case n < req.Max && bytes < req.MaxBytes:
 		d.renew(began, time.Now().Add(demandGrace), req.Max-n)
-	case d.until.IsZero():
+	case d.caughtUp && d.active(), d.until.IsZero():
 		d.until = time.Now().Add(demandGrace)
+		d.caughtUp = false
 	}
+}
+
+// PromiseAwait says whether a consumer with credit is in Await, or is about to call it. If that consumer has emptied
+// the queue, it counts as waiting until the promise is withdrawn.
+func (sub Subscription) PromiseAwait(promised bool) {
+	if g, err := sub.lead(); err == nil {
+		g.demand.promise(promised)
+	}
+}
+
+// BeginWait is PromiseAwait for a new consumer, which counts as waiting from now on. It does nothing and returns false
+// unless the queue is empty and can deliver.
+func (sub Subscription) BeginWait(credit int) bool {
+	g, err := sub.lead()
+	log := sub.s.cfg.Records()
+	if err != nil || log == nil {
+		return false
+	}
+	began := lookAt(log)
+	n, _, err := sub.s.Ready(sub.name)
+	if err != nil || n > 0 || g.settings().Paused || g.crowded() {
+		return false
+	}
+	g.demand.beginEarly(began, credit)
+	return true
 }
 
 // Await is Take for a Subscription, but waits for the first message. It finishes a Take that has begun, so it may
@@ -137,7 +197,9 @@ func (g *groupTerm) awaitReady(ctx context.Context, log Records, req TakeRequest
 		}
 		if g.settings().Paused {
 			g.demand.end()
-		} else if !g.crowded() {
+		} else if g.crowded() {
+			g.demand.fallBehind()
+		} else {
 			g.demand.begin(began, req.Max)
 		}
 		s.Expect(g.name, req.Max, req.Lock)

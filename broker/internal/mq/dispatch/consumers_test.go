@@ -2,7 +2,6 @@ package dispatch_test
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -157,34 +156,12 @@ func testTimeout(t *testing.T, def mq.QueueDefinition, a, b *conn) {
 	b.wantCounts(def.Name, 1, 0, 0)
 }
 
-// In a durable queue, a message with a TTL of 0 expires if the broker stalls for 250 ms, so the test tries three times.
 func testZeroTTL(t *testing.T, def mq.QueueDefinition, a, b *conn) {
 	def.Arguments = mq.Table{"x-message-ttl": int32(0)}
-	want := []string{"1", "2", "3", "4", "5"}
-	var got []string
-	for attempt := 0; attempt < 3 && !slices.Equal(got, want); attempt++ {
-		def.Name.Name += "+"
-		a.declare(def)
-		r := b.consume(def.Name, mq.ConsumerInfo{})
-		a.publish(def.Name, 1, len(want))
-		got = r.collect(len(want), 10*time.Second)
-	}
-	if !slices.Equal(got, want) {
-		t.Fatalf("got the messages %v, want %v", got, want)
-	}
-}
-
-// collect returns the IDs of up to n messages that arrive in time.
-func (r *reader) collect(n int, within time.Duration) (ids []string) {
-	for deadline := time.After(within); len(ids) < n; {
-		select {
-		case d := <-r.inbox:
-			ids = append(ids, d.Message.MessageID)
-		case <-deadline:
-			return ids
-		}
-	}
-	return ids
+	a.declare(def)
+	r := b.consume(def.Name, mq.ConsumerInfo{})
+	a.publish(def.Name, 1, 5)
+	r.expect(1, 1, 2, 3, 4, 5)
 }
 
 // Consumers that do not read hold no more than the broker's budget. Others still get small messages, and get large ones

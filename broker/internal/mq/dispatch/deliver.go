@@ -17,6 +17,7 @@ type taker struct {
 	rewind  bool  // messages were requeued that must go before those of the Take in progress
 	// drainsNext reserves the next Take for the draining consumers, because others keep finding messages.
 	drainsNext bool
+	promised   bool // what the store was last told; see waitingStore
 	resuming   bool // a goroutine will continue the deliveries of a volatile queue
 }
 
@@ -68,6 +69,7 @@ func (h *home) deliver() {
 			h.d.spawn(func() { h.runTakes(t) })
 		}
 	case h.taking.wait && h.outdated(h.taking):
+		h.promiseWait(false)
 		h.taking.cancel()
 	}
 }
@@ -156,6 +158,7 @@ func (h *home) nextTake() *take {
 		t.ctx, t.cancel = context.WithCancel(h.ctx)
 		h.taking = &t
 	}
+	h.promiseWait(h.taking != nil && h.taking.wait && h.taking.plan == nil)
 	return h.taking
 }
 

@@ -6,6 +6,9 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
+// WaitingStore lets a test wrap a durable store.
+type WaitingStore = waitingStore
+
 // EndAtFirstPart ends a consumer only at part 0, as happens when that part is the first to notice a lost broker.
 func EndAtFirstPart(ctx context.Context, of mq.Consumer) error {
 	c := of.(*consumer)

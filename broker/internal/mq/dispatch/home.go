@@ -186,6 +186,7 @@ func (h *home) close(refusal *mq.Error) {
 		return
 	}
 	h.closed = true
+	h.promiseWait(false)
 	h.cancel()
 	h.stopTimer()
 	for l, a := range h.attachments {

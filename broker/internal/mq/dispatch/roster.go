@@ -107,6 +107,7 @@ func (h *home) enrol(m *member) {
 		h.contenders = append(h.contenders, m)
 	}
 	h.refresh(m) // first, so that the client's next message is behind the cut-off of a plan in use
+	h.beginWait(m)
 	m.announce()
 }
 
