@@ -321,6 +321,9 @@ func TestWithoutEvidenceRaftRecovers(t *testing.T) {
 		},
 		ConfigureTransport: func(cfg *transport.Config) {
 			cfg.SilentAfter, cfg.ClaimEvery, cfg.ControlTimeout = time.Hour, time.Hour, time.Hour
+			// The leader may be isolated during a handshake with its slower follower. If it gave up, the follower would
+			// see the connection close, and would probe.
+			cfg.DialTimeout, cfg.WriteTimeout = time.Hour, time.Hour
 		},
 	})
 	old := c.Leader(1)
