@@ -76,6 +76,15 @@ func (z *zoned) fetch(id api.BrokerID, req *kmsg.FetchRequest) kmsg.FetchRespons
 	return resp.Topics[0].Partitions[0]
 }
 
+// lacksLease reports whether a broker has answered as it must while the follower has no read lease. A busy machine can
+// miss a renewal.
+func (z *zoned) lacksLease(id api.BrokerID, p kmsg.FetchResponseTopicPartition) bool {
+	if id == z.leader {
+		return p.ErrorCode == 0 && p.PreferredReadReplica == -1
+	}
+	return p.ErrorCode == kerr.NotLeaderForPartition.Code && p.PreferredReadReplica == int32(z.leader)
+}
+
 func (z *zoned) must(err error) {
 	z.t.Helper()
 	if err != nil {
@@ -144,14 +153,21 @@ func TestFollowerFetchProtocol(t *testing.T) {
 	} {
 		req := z.request(tc.offset)
 		req.Rack, req.Topics[0].Partitions[0].CurrentLeaderEpoch = tc.rack, tc.epoch
-		z.Eventually(tc.name, func() error { // a busy machine can miss a renewal
-			p := z.fetch(tc.at, req)
-			if kerr.ErrorForCode(p.ErrorCode) != tc.err || p.PreferredReadReplica != int32(tc.preferred) ||
-				(len(p.RecordBatches) > 0) != tc.records {
-				return fmt.Errorf("%+v", p)
-			}
-			return nil
-		})
+		p := z.fetch(tc.at, req)
+		if p.PreferredReadReplica != int32(tc.preferred) && z.lacksLease(tc.at, p) {
+			t.Logf("%s: waiting for the read lease after %+v", tc.name, p)
+			z.Eventually(tc.name+": the read lease is renewed", func() error {
+				p = z.fetch(tc.at, req)
+				if z.lacksLease(tc.at, p) {
+					return fmt.Errorf("%+v", p)
+				}
+				return nil
+			})
+		}
+		if kerr.ErrorForCode(p.ErrorCode) != tc.err || p.PreferredReadReplica != int32(tc.preferred) ||
+			(len(p.RecordBatches) > 0) != tc.records {
+			t.Errorf("%s: %+v", tc.name, p)
+		}
 	}
 
 	// A session gets the redirect although the partition's offsets have not changed.

@@ -133,9 +133,13 @@ func (tr *trial) create(e endpoint) {
 func (tr *trial) verify(e endpoint) {
 	tr.each("verifying", func(ctx context.Context, st *state) error {
 		listed := exceptionFor(tr.operation, st)
+		var report sync.Once
 		return eventually(ctx, func(ctx context.Context) error {
 			switch err := st.verify(ctx, e); {
 			case listed.loss == "":
+				if err != nil {
+					report.Do(func() { tr.t.Logf("%s: the first attempt failed: %v", st, err) })
+				}
 				return err
 			case err == nil:
 				return permanent{fmt.Errorf("the state is intact, but an exception lists the loss %q", listed.loss)}
