@@ -25,7 +25,8 @@ import (
 
 const (
 	brokerCount = 3
-	demoTimeout = 2 * time.Minute // bounds the whole
+	// stallTimeout is how long the demo may make no progress. The whole has no limit, because a machine may be busy.
+	stallTimeout = time.Minute
 )
 
 func main() {
@@ -42,10 +43,11 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if err := flags.Parse(args); err != nil {
 		return 2
 	}
-	bounded, cancel := context.WithTimeoutCause(ctx, demoTimeout,
-		fmt.Errorf("the demo did not end within %s", demoTimeout))
-	defer cancel()
-	err := demo(bounded, *binary, &story{w: stdout, started: time.Now()})
+	bounded, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stalled := time.AfterFunc(stallTimeout, func() { cancel(fmt.Errorf("there was no progress for %s", stallTimeout)) })
+	defer stalled.Stop()
+	err := demo(bounded, *binary, &story{w: stdout, started: time.Now(), stalled: stalled})
 	if ctx.Err() != nil {
 		fmt.Fprintln(stderr, "\nInterrupted. The brokers are stopped and their files removed.")
 		return 130
@@ -61,9 +63,13 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 type story struct {
 	w       io.Writer
 	started time.Time
+	stalled *time.Timer // ends the demo
 }
 
+func (s *story) progress() { s.stalled.Reset(stallTimeout) }
+
 func (s *story) tell(format string, args ...any) {
+	s.progress()
 	fmt.Fprintf(s.w, "%5.1f s  %s\n", time.Since(s.started).Seconds(), fmt.Sprintf(format, args...))
 }
 
@@ -85,5 +91,15 @@ func demo(ctx context.Context, binary string, s *story) (err error) {
 	}
 	// Whatever happens below, no process and no file outlives the demo.
 	defer func() { err = errors.Join(err, cluster.Close()) }()
-	return play(ctx, cluster, events, s)
+	err = play(ctx, cluster, events, s)
+	if err == nil {
+		return nil
+	}
+	if cause := context.Cause(ctx); !errors.Is(err, cause) {
+		err = errors.Join(err, cause)
+	}
+	for i := range brokerCount {
+		err = fmt.Errorf("%w\nThe log of broker %d ends with:\n%s", err, i+1, cluster.LogTail(i))
+	}
+	return err
 }

@@ -27,6 +27,10 @@ const (
 	// started again.
 	killAt    = 0.25
 	restartAt = 0.60
+	// Production pauses at these shares until the leader has been killed, and until it is back. So events are produced
+	// without that broker and after its return, however slow the machine is.
+	killedBy = 0.45
+	backBy   = 0.90
 )
 
 // stage is what the parts of the play share.
@@ -38,6 +42,7 @@ type stage struct {
 
 	acknowledged atomic.Int64
 	consumed     atomic.Int64 // deliveries to the group, in all
+	allowed      atomic.Int64 // how many events may be produced so far
 }
 
 // play is the demo from the first broker to the verdict.
@@ -60,7 +65,7 @@ func play(ctx context.Context, cluster *procs.Cluster, events []event, s *story)
 	if err != nil {
 		return err
 	}
-	if err := cluster.StopAll(15 * time.Second); err != nil {
+	if err := cluster.StopAll(stallTimeout); err != nil {
 		return err
 	}
 	s.tell("All brokers stopped in order.")
@@ -113,6 +118,7 @@ func (st *stage) createTopic(ctx context.Context) error {
 func (st *stage) produceAndConsume(ctx context.Context) ([]stored, error) {
 	st.tell("Producing %d flights keyed by airport of origin, %d a second, while group %q with %d members consumes them.",
 		len(st.events), produceRate, group, memberCount)
+	st.allow(killedBy)
 	acts, ctx := errgroup.WithContext(ctx)
 	members := make([][]stored, memberCount)
 	// The members read until they are told that the group has committed everything.
@@ -146,6 +152,9 @@ func (st *stage) produceAndConsume(ctx context.Context) ([]stored, error) {
 	return all, nil
 }
 
+// allow lets production go on up to a share of the events.
+func (st *stage) allow(share float64) { st.allowed.Store(int64(share * float64(len(st.events)))) }
+
 // produce sends the events in their order at a steady rate, and waits until all are acknowledged.
 func (st *stage) produce(ctx context.Context) error {
 	p, err := st.client.NewProducer()
@@ -156,6 +165,7 @@ func (st *stage) produce(ctx context.Context) error {
 	note := func(_ *client.Record, err error) {
 		if err == nil {
 			st.acknowledged.Add(1)
+			st.progress()
 			return
 		}
 		select {
@@ -174,7 +184,8 @@ func (st *stage) produce(ctx context.Context) error {
 		case <-ctx.Done():
 			return errors.Join(ctx.Err(), p.Close(ctx))
 		}
-		for due := int(time.Since(started).Seconds() * produceRate); next < len(st.events) && next < due; next++ {
+		due := min(int(time.Since(started).Seconds()*produceRate), int(st.allowed.Load()))
+		for ; next < due; next++ {
 			e := st.events[next]
 			p.ProduceAsync(ctx,
 				&client.Record{Topic: topic, Key: []byte(e.key), Value: []byte(e.line), Timestamp: time.UnixMilli(e.timeMs)}, note)
@@ -199,7 +210,7 @@ func (st *stage) consume(ctx context.Context, m int) (got []stored, err error) {
 		return nil, err
 	}
 	defer func() {
-		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), stallTimeout)
 		defer cancel()
 		err = errors.Join(err, member.Close(closing))
 	}()
@@ -279,14 +290,12 @@ func (st *stage) failLeader(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if acked := st.acknowledged.Load(); acked >= int64(len(st.events)) {
-		return errors.New("production was over before the leader could be killed")
-	}
 	st.tell("Killing broker %d with SIGKILL: it leads partition %d, that of %s. So far %d are acknowledged and %d "+
 		"consumed.",
 		leader, partition, busiest(st.events), st.acknowledged.Load(), st.consumed.Load())
 	st.cluster.Kill(int(leader) - 1)
 	killed := time.Now()
+	st.allow(backBy)
 	if err := st.waitNewLeader(ctx, partition, leader); err != nil {
 		return err
 	}
@@ -299,9 +308,6 @@ func (st *stage) comeBack(ctx context.Context, broker int32) error {
 		return err
 	}
 	acked, consumed := st.acknowledged.Load(), st.consumed.Load()
-	if acked >= int64(len(st.events)) {
-		return errors.New("production was over before the broker was started again")
-	}
 	st.tell("Starting broker %d again. %d acknowledged and %d consumed without it.", broker, acked, consumed)
 	started := time.Now()
 	if err := st.cluster.Start(ctx, int(broker)-1); err != nil {
@@ -309,6 +315,7 @@ func (st *stage) comeBack(ctx context.Context, broker int32) error {
 	}
 	st.tell("Broker %d is back after %.1f s, while production and consumption went on (%d and %d).",
 		broker, time.Since(started).Seconds(), st.acknowledged.Load(), st.consumed.Load())
+	st.allow(1)
 	return nil
 }
 

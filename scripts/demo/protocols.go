@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
+	"net/http"
 	"sync"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -24,8 +24,6 @@ const (
 	amqpQueue  = "delays"
 	sqsQueue   = "billing"
 	sqsWorkers = 16
-	// sqsAttempts is the default of the AWS SDKs.
-	sqsAttempts = 3
 )
 
 // listeners are those that the brokers need for this file.
@@ -64,11 +62,12 @@ func (st *stage) writeMQTT(ctx context.Context, events []event) error {
 	if err != nil {
 		return err
 	}
-	c := paho.NewClient(paho.ClientConfig{Conn: socket})
+	c := paho.NewClient(paho.ClientConfig{Conn: socket, PacketTimeout: stallTimeout})
 	if _, err := c.Connect(ctx, &paho.Connect{ClientID: "demo", CleanStart: true}); err != nil {
 		return errors.Join(err, socket.Close())
 	}
 	for i := 0; i < len(events) && err == nil; i++ {
+		st.progress()
 		e := events[i]
 		_, err = c.Publish(ctx, &paho.Publish{Topic: "$topic/" + topic + "/" + e.key, QoS: 1, Payload: []byte(e.line)})
 	}
@@ -99,6 +98,7 @@ func (st *stage) readAMQP(ctx context.Context, n int) (got []event, err error) {
 			return nil, errors.Join(errors.New("the consumer was closed"), context.Cause(ctx))
 		}
 		got = append(got, event{key: fmt.Sprint(d.Headers["x-record-key"]), line: string(d.Body)})
+		st.progress()
 		err = d.Ack(false)
 	}
 	return got, err
@@ -109,8 +109,12 @@ func (st *stage) readSQS(ctx context.Context, n int) ([]event, error) {
 	if err := st.client.Subscription(topic, sqsQueue).CreateAsQueue(ctx, client.SubscriptionQueueSpec{}); err != nil {
 		return nil, err
 	}
+	// A broker that stops waits for connections that have not sent a request yet.
+	connections := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: sqsWorkers}}
+	defer connections.CloseIdleConnections()
 	// The SDK is configured in code, so it loads no credentials or endpoints from its environment.
 	c := sqs.New(sqs.Options{Region: "us-east-1", BaseEndpoint: new("http://" + st.cluster.ListenerAddrs("sqs")[2]),
+		HTTPClient: connections,
 		Credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
 			return aws.Credentials{AccessKeyID: "demo", SecretAccessKey: "demo"}, nil
 		})})
@@ -118,7 +122,7 @@ func (st *stage) readSQS(ctx context.Context, n int) ([]event, error) {
 	if err != nil {
 		return nil, err
 	}
-	in := &inbox{ids: map[string]bool{}}
+	in := &inbox{ids: map[string]bool{}, progress: st.progress}
 	workers, ctx := errgroup.WithContext(ctx)
 	for range sqsWorkers {
 		workers.Go(func() (err error) {
@@ -144,36 +148,17 @@ func workSQS(ctx context.Context, c *sqs.Client, url *string, in *inbox) error {
 		done.Entries = append(done.Entries,
 			types.DeleteMessageBatchRequestEntry{Id: new(fmt.Sprint(i)), ReceiptHandle: m.ReceiptHandle})
 	}
-	return deleteAll(ctx, c.DeleteMessageBatch, done)
-}
-
-// deleteFunc is the SDK's DeleteMessageBatch.
-type deleteFunc func(
-	context.Context, *sqs.DeleteMessageBatchInput, ...func(*sqs.Options),
-) (*sqs.DeleteMessageBatchOutput, error)
-
-// deleteAll repeats the entries that have failed through a fault of the server. The SDK repeats a failed request, but
-// a batch reports its failed entries in a successful response, and leaves them to the application.
-func deleteAll(ctx context.Context, deleteBatch deleteFunc, req *sqs.DeleteMessageBatchInput) error {
-	for attempt := 1; ; attempt++ {
-		deleted, err := deleteBatch(ctx, req)
-		if err != nil || len(deleted.Failed) == 0 {
-			return err
-		}
-		failed := map[string]bool{}
-		for _, f := range deleted.Failed {
-			if f.SenderFault || attempt == sqsAttempts {
-				return fmt.Errorf("deleting a message: %s", aws.ToString(f.Message))
-			}
-			failed[aws.ToString(f.Id)] = true
-		}
-		req.Entries = slices.DeleteFunc(req.Entries,
-			func(e types.DeleteMessageBatchRequestEntry) bool { return !failed[aws.ToString(e.Id)] })
+	deleted, err := c.DeleteMessageBatch(ctx, done)
+	if err == nil && len(deleted.Failed) > 0 {
+		return fmt.Errorf("deleting a message: %s", aws.ToString(deleted.Failed[0].Message))
 	}
+	return err
 }
 
 // inbox collects the messages of all workers. It leaves out those that are delivered again.
 type inbox struct {
+	progress func() // is called for each new message
+
 	mu     sync.Mutex
 	ids    map[string]bool
 	events []event
@@ -183,6 +168,7 @@ func (in *inbox) add(id string, e event) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if !in.ids[id] {
+		in.progress()
 		in.ids[id] = true
 		in.events = append(in.events, e)
 	}
