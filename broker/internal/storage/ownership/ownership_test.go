@@ -199,6 +199,7 @@ func TestAwaitConfirmed(t *testing.T) {
 		store, ctx := objectstore.NewMemory(1), t.Context()
 		c := start(t, nil, store)
 		want(t, c.fences[0].CheckWrite(ctx), nil)
+		synctest.Wait() // for the first renewal
 		c.stop()
 		synctest.Wait()
 		for _, result := range []error{nil, objectstore.ErrFenced} { // a restart, then a clone
@@ -216,6 +217,7 @@ func TestTakeOwnership(t *testing.T) {
 		store, ctx := objectstore.NewMemory(1), t.Context()
 		original := start(t, nil, store)
 		want(t, original.fences[0].CheckWrite(ctx), nil)
+		synctest.Wait() // a copy that is made during a renewal would also accept the next token
 		original.stop()
 		synctest.Wait()
 		clone := start(t, original.State(), store)
