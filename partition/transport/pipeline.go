@@ -20,6 +20,9 @@ const pipelineLag = 16
 // errLeft tells a sender that waits for room in a pipeline that raft reads no more answers from it.
 var errLeft = errors.New("the pipeline closed after a rejected append")
 
+// errIdle makes raft leave a pipeline that is no longer needed.
+var errIdle = errors.New("the pipeline is idle")
+
 // AppendEntriesPipeline implements raft.Transport. The pipeline lives on one connection and ends with it.
 func (g *Group) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
 	if g.opts.MaxInflight < 2 || g.isFar(id) || g.quiet() {
@@ -100,6 +103,9 @@ func (p *pipeline) AppendEntries(
 	if behind(args, pipelineSlack) {
 		p.g.note(p.server, true)
 		return nil, p.failure(errFar)
+	}
+	if len(args.Entries) == 0 && p.g.quiet() && p.allRead() {
+		return nil, p.failure(errIdle)
 	}
 	f := newFuture(args, resp)
 	if err := p.sendParts(f); err != nil {
@@ -232,12 +238,15 @@ func (g *Group) carries(target raft.ServerAddress, args *raft.AppendEntriesReque
 // quiet tells whether the group has sent nothing for a while that is worth a pipeline.
 func (g *Group) quiet() bool { return g.t.now() >= time.Duration(g.busyUntil.Load()) }
 
-// retire makes raft leave a pipeline that is idle: it does, without a word, after an answer that refuses. There is
-// nothing that it would send again.
-func (p *pipeline) retire(f *appendFuture) {
-	if len(f.args.Entries) == 0 && p.g.quiet() {
-		f.resp.Success = false
+// allRead reports whether raft has taken the answers to all requests. Only then may it leave the pipeline: entries
+// whose answers it misses stay uncommitted until it sends again. The sender calls allRead, so no request can follow.
+func (p *pipeline) allRead() bool {
+	locked := p.settling.TryLock()
+	if !locked {
+		return false
 	}
+	defer p.settling.Unlock()
+	return p.head == nil && len(p.order) == 0 && len(p.ready) == 0
 }
 
 // split cuts a request into requests of at most limit bytes of entries, each following the one before.
@@ -384,9 +393,9 @@ func (p *pipeline) settle(wait bool) bool {
 // hand gives a completed future to raft, failed ones too: raft then leaves the pipeline.
 func (p *pipeline) hand(f *appendFuture) bool {
 	f.complete()
-	if f.err == nil {
+	// raft reads no answer behind a refusal. The follower must count as lagging, so that raft sends again.
+	if f.err == nil && !isClosed(p.refused) {
 		p.g.heard(p.server, f.args, f.resp)
-		p.retire(f)
 	}
 	refusal := !f.resp.Success
 	if len(p.ready) < cap(p.ready) {

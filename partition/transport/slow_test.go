@@ -73,11 +73,17 @@ func TestRepliesThatNobodyReads(t *testing.T) {
 }
 
 // slowConn takes longer for what is large than the timeouts of TestSlowLink.
-type slowConn struct{ net.Conn }
+type slowConn struct {
+	net.Conn
+	begin <-chan struct{} // of a large write
+}
 
 func (c slowConn) Write(b []byte) (int, error) {
 	if len(b) >= 1<<20 {
+		<-c.begin
 		time.Sleep(500 * time.Millisecond)
+	} else {
+		_ = c.SetWriteDeadline(time.Time{}) // a busy machine may miss that of a small write
 	}
 	return c.Conn.Write(b)
 }
@@ -85,12 +91,14 @@ func (c slowConn) Write(b []byte) (int, error) {
 // TestSlowLink: an entry that takes longer than any timeout on its way is replicated all the same, and so is one that
 // waits behind it.
 func TestSlowLink(t *testing.T) {
+	queued, begin := context.WithCancel(t.Context())
+	defer begin()
 	_, leader, follower := pair(t, GroupOptions{}, func(c *Config) {
 		c.AppendTimeout, c.WriteTimeout = 200*time.Millisecond, 200*time.Millisecond
 		dial := c.Dial
 		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			nc, err := dial(ctx, network, addr)
-			return slowConn{nc}, err
+			return slowConn{nc, queued.Done()}, err
 		}
 	})
 	serve(follower, agree)
@@ -100,11 +108,18 @@ func TestSlowLink(t *testing.T) {
 	}
 	const large = 60 << 20
 	go send(0, large)
-	eventually(t, "the large entry is on its way", func() bool {
-		conns := leader.t.conns("2")
-		return len(conns) > 0 && conns[0].out.held() > large || leader.t.Stats().BytesSent > large
-	})
+	c, err := leader.t.connTo("2", purposeData, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the large entry is on its way", func() bool { return c.out.held() > large })
 	go send(1, 1)
+	eventually(t, "the small entry waits behind it", func() bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return len(c.pending) == 2
+	})
+	begin()
 	for range 2 {
 		if err := <-done; err != nil {
 			t.Error(err)
