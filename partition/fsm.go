@@ -27,6 +27,7 @@ type fsm struct {
 	failed          func(error)              // must not block
 	contain         func(Task, func()) error // Config.Contain; may be nil
 	halted          error                    // why no entry is applied any more
+	spacing         boundarySpacing
 }
 
 // applySummary tells what a group of entries changed.
@@ -90,6 +91,7 @@ func (f *fsm) applyLocked(logs []*raft.Log, out []any, sum *applySummary) error 
 			out[i] = res
 		}
 		f.sinceCheckpoint += int64(len(l.Data))
+		f.spacing.appliedBytes += int64(len(l.Data))
 		sum.bytes, sum.last = sum.bytes+int64(len(l.Data)), raftlog.Index(l.Index)
 		sum.batches = sum.batches || res.accepted
 		sum.trimmed = sum.trimmed || res.trimmed
@@ -109,13 +111,19 @@ func (f *fsm) checkpointInterval() int64 {
 }
 
 // saveBoundaries hands over a checkpoint for each segment that ends before entry next: nothing between the last applied
-// entry and next changes the state, so the state as it is now is the state at that end.
+// entry and next changes the state, so the state as it is now is the state at that end. A large state
+// omits some; see boundarySpacing.
 func (f *fsm) saveBoundaries(next raftlog.Index) error {
 	for {
-		b, ok := f.log.Boundary(f.lastCheckpoint)
+		b, ok := f.log.Boundary(max(f.lastCheckpoint, f.spacing.omitted))
 		if !ok || b.Index >= next {
 			return nil
 		}
+		if !f.spacing.due(b.Index, f.stateBytes) {
+			f.spacing.omitted = b.Index
+			continue
+		}
+		f.spacing.restart()
 		if err := f.saveAt(b.Index, b.Term); err != nil {
 			return err
 		}
@@ -173,6 +181,7 @@ func (f *fsm) restoreState(cp raftlog.Checkpoint) error {
 		return err
 	}
 	f.lastCheckpoint, f.sinceCheckpoint = cp.Index, 0
+	f.spacing.omitted = 0
 	f.restored(cp.Index)
 	return nil
 }

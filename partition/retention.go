@@ -189,6 +189,7 @@ func (r *Replica) rollOld(s *Settings) {
 }
 
 func (r *Replica) roll() {
+	defer r.fsm.spacing.require(r.log)()
 	if err := r.log.Roll(); err != nil {
 		r.logger.Warn("could not seal a segment; will retry", "partition", r.cfg.Name, "error", err)
 	}
