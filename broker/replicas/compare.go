@@ -52,6 +52,14 @@ type digestReply struct {
 	Digest partition.Digest
 }
 
+// digest takes one digest at a time. A digest holds up to three encoded copies of a partition's state, which no budget
+// counts, and all leaders can ask at once.
+func (m *Manager) digest(r *partition.Replica) partition.Digest {
+	m.digesting.Lock()
+	defer m.digesting.Unlock()
+	return r.Digest()
+}
+
 func (m *Manager) onDigests(_ context.Context, replicas []digestAsked) ([]digestReply, error) {
 	out := make([]digestReply, min(len(replicas), digestsAtOnce))
 	for i := range out {
@@ -61,7 +69,7 @@ func (m *Manager) onDigests(_ context.Context, replicas []digestAsked) ([]digest
 			continue
 		}
 		if r := h.Open(); r != nil {
-			out[i] = digestReply{Open: true, Digest: r.Digest()}
+			out[i] = digestReply{Open: true, Digest: m.digest(r)}
 			if out[i].Digest.Now.Index == name.Applied {
 				out[i].Digest.Marks = nil
 			}
@@ -140,7 +148,7 @@ func begin(h *Replica) *compared {
 	if len(status.Followers) == 0 {
 		return nil
 	}
-	return &compared{h: h, r: r, before: r.Digest(), status: status}
+	return &compared{h: h, r: r, before: h.m.digest(r), status: status}
 }
 
 // ask gets the digests of all followers, in few calls for each broker. Who does not answer is left out.
@@ -205,7 +213,7 @@ func (c *compared) add(s raft.Server, d partition.Digest) {
 
 // judged adds the leader's own word, before and after the others', and compares.
 func (c *compared) judged(self api.BrokerID) verdict {
-	own := c.r.Digest()
+	own := c.h.m.digest(c.r)
 	own.Marks = append(own.Marks, c.before.Marks...)
 	own.Marks = append(own.Marks, c.before.Now)
 	quorum := 0

@@ -76,6 +76,8 @@ type Manager struct {
 	settings map[string]map[string]string // metadata.State.BrokerSettings as told to all; only run's
 	extended *metadata.State              // whose retention extensions the replicas know; only run's
 	compared *metadata.State              // by the last pass on current metadata; only run's
+
+	digesting sync.Mutex // is taken before the lock of a partition's state
 }
 
 // campaignsAtOnce is how many of this broker's replicas stand for election at a time. An election mostly waits for
