@@ -3,9 +3,11 @@ package server
 import (
 	"context"
 	"io"
+	"net"
 	"sync/atomic"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
 )
 
@@ -24,29 +26,45 @@ type Deliveries struct {
 	recent atomic.Int64
 }
 
-// Delivery is the memory of one receive. It belongs to one goroutine. Close and Sending may be called on nil.
+// Delivery is the memory of one receive. It belongs to one goroutine. ChargeTo, Close and Sending may be called on
+// nil.
 type Delivery struct {
 	of          *Deliveries
 	asked, held int64
+	share       *Budget  // nil until ChargeTo or Enter
+	conn        net.Conn // of an HTTP request, whose user may be unknown until Enter
 }
 
 // Size is the memory that all receives share, in bytes.
 func (ds *Deliveries) Size() int64 { return ds.budget.size }
 
-// Begin returns the context for a receive of up to maxBytes, or of the default size for 0.
+// Begin returns the context for a receive of up to maxBytes, or of the default size for 0. The receive of an HTTP
+// request counts for the share of its connection's user. Other protocols call ChargeTo.
 func (ds *Deliveries) Begin(ctx context.Context, maxBytes int) (context.Context, *Delivery) {
 	if ds == nil {
 		return ctx, nil
 	}
 	d := &Delivery{of: ds, asked: max(int64(maxBytes), receiveBytes)}
+	d.conn, _ = ctx.Value(connKey{}).(net.Conn)
 	return memlimit.WithGate(ctx, d), d
+}
+
+// ChargeTo makes the receive count for a user's share, so that others pass the user's stalled readers. It is called
+// before Enter.
+func (d *Delivery) ChargeTo(who api.Principal) {
+	if d != nil {
+		d.share = d.of.budget.ShareOf(who)
+	}
 }
 
 // Enter implements memlimit.Gate.
 func (d *Delivery) Enter(ctx context.Context, wait time.Duration) bool {
 	d.Close()
-	n := d.of.budget.Clamp(max(d.asked, d.of.recent.Load()))
-	if d.of.budget.Reserve(ctx, n, max(wait, deliveryWait)) != nil {
+	if d.share == nil {
+		d.ChargeTo(userOf(d.conn))
+	}
+	n := d.share.Clamp(max(d.asked, d.of.recent.Load()))
+	if d.share.Reserve(ctx, n, max(wait, deliveryWait)) != nil {
 		return false
 	}
 	d.held = n
@@ -59,7 +77,7 @@ func (d *Delivery) Leave(bytes int64) {
 		d.of.recent.Store(max(bytes, d.of.recent.Load()/16*15)) // a lost update only delays the estimate
 	}
 	if unused := d.held - bytes; unused > 0 {
-		d.of.budget.Release(unused)
+		d.share.Release(unused)
 		d.held = bytes
 	}
 }
@@ -69,7 +87,7 @@ func (d *Delivery) Sending(conn io.Closer) (sent func()) {
 	if d == nil || d.held == 0 {
 		return func() {}
 	}
-	return d.of.budget.Evict(conn, TransferTime(d.held))
+	return d.share.Evict(conn, TransferTime(d.held))
 }
 
 // Close returns the memory. It may be called repeatedly.

@@ -18,6 +18,7 @@ func (ch *channel) get(r *mq.Reader) error {
 	}
 	_, memory := c.server.Deliveries.Begin(c.ctx, 0) // nil without a memory limit
 	defer memory.Close()
+	memory.ChargeTo(c.Principal())
 	if memory != nil && !memory.Enter(c.ctx, operationTimeout) {
 		return server.ErrNoMemory
 	}

@@ -41,11 +41,12 @@ func parseForm(r *http.Request, memory *server.Account) error {
 // look gathers the data of a page. Pages that read records wait their turn.
 func (b budgets) look(ctx context.Context, p page, q *request) (data any, title string, err error) {
 	if b.scans != nil && slices.Contains([]string{"records", "record", "queue", "mqtt-retained"}, p.template) {
-		n := b.scans.Clamp(scanBytes / 2)
-		if err := b.scans.Reserve(ctx, n, lookTimeout/2); err != nil {
+		share := b.scans.ShareOf(q.who)
+		n := share.Clamp(scanBytes / 2)
+		if err := share.Reserve(ctx, n, lookTimeout/2); err != nil {
 			return nil, "", err
 		}
-		defer b.scans.Release(n)
+		defer share.Release(n)
 	}
 	return p.look(q)
 }
@@ -53,13 +54,14 @@ func (b budgets) look(ctx context.Context, p page, q *request) (data any, title 
 // send charges a large page until the browser has read it.
 func (b budgets) send(w http.ResponseWriter, r *http.Request, m *made) {
 	if b.pages != nil && len(m.body) > smallPage {
-		n := b.pages.Clamp(int64(len(m.body)))
-		if err := b.pages.Reserve(r.Context(), n, server.HoldMax); err != nil {
+		share := b.pages.For(server.ConnOf(r))
+		n := share.Clamp(int64(len(m.body)))
+		if err := share.Reserve(r.Context(), n, server.HoldMax); err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
 		}
-		defer b.pages.Release(n)
-		defer b.pages.Evict(server.ConnOf(r), server.TransferTime(n))()
+		defer share.Release(n)
+		defer share.Evict(server.ConnOf(r), server.TransferTime(n))()
 	}
 	send(w, r, m.status, m.body, m.tag)
 }

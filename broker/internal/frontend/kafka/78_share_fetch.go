@@ -208,6 +208,7 @@ func (a *shareAnswer) fetch(ctx context.Context, req *kmsg.ShareFetchRequest, ou
 	}
 	ctx, delivery := a.s.front.Deliveries.Begin(ctx, asked.MaxBytes)
 	defer delivery.Close()
+	delivery.ChargeTo(a.s.caller.Principal)
 	got, err := a.s.broker.ReceiveShared(ctx, asked)
 	a.session.lock = got.Lock
 	out.AcquisitionLockTimeoutMillis = int32(got.Lock.Milliseconds())

@@ -27,6 +27,7 @@ func (c *conn) deliver() error {
 func (c *conn) deliverBatch() (more bool, err error) {
 	_, memory := c.server.Deliveries.Begin(c.ctx, 0)
 	defer memory.Close()
+	memory.ChargeTo(c.Principal())
 	reserved := memory != nil && !c.smallBatches
 	if reserved && !memory.Enter(c.ctx, server.StallTimeout) {
 		return false, server.ErrNoMemory

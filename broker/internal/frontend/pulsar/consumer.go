@@ -157,6 +157,7 @@ func (k *consumer) deliver() error {
 	size := 2 * min(d.Bytes+64*len(d.Entries), writeBytes)
 	_, memory := c.server.Deliveries.Begin(k.ctx, d.Bytes+size)
 	defer memory.Close()
+	memory.ChargeTo(c.caller.Principal)
 	if memory != nil {
 		if !memory.Enter(k.ctx, server.StallTimeout) {
 			return server.ErrNoMemory

@@ -92,6 +92,9 @@ func (c Consumer[R]) receive(
 	if m, ok := c.Memory.(Limited); ok {
 		ctx, reading = m.Deliveries().Begin(ctx, req.MaxBytes)
 		defer reading.Close()
+		if b, ok := c.Broker.(interface{ Caller() *api.Caller }); ok {
+			reading.ChargeTo(b.Caller().Principal)
+		}
 	}
 	if messages, err = c.Broker.ReceiveMessages(ctx, req); err != nil {
 		return response, nil, false, err
