@@ -15,7 +15,9 @@ func (b *Broker) openTenantLimits(context.Context) error {
 	engine.Serve()
 	b.tenantAPI = b.tenantLimits.Admin(engine)
 	b.metrics.LookAtTenants(b.tenantLimits.Metrics)
+	b.metrics.LookAtProcessorShares(b.tenantLimits.ThrottledTimes)
 	if b.guarded() {
+		b.runWhenReady("processor shares", b.tenantLimits.ShareProcessors)
 		b.runWhenReady("tenant usage", b.tenantLimits.Run)
 	}
 	return nil

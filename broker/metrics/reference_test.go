@@ -69,6 +69,7 @@ func describeAll(t *testing.T) []described {
 	s.LookAtStorage(nil)
 	s.LookAtTables(nil)
 	s.LookAtTenants(nil)
+	s.LookAtProcessorShares(nil)
 	s.LoadMoves()
 	descs := make(chan *prometheus.Desc)
 	go func() {

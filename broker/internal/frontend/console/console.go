@@ -31,6 +31,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/admin/queueadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // Listener is the name of the console's listener.
@@ -223,9 +224,12 @@ func (c *Console) admit(w http.ResponseWriter, r *http.Request) *request {
 		return nil
 	}
 	server.NoteRequest(server.ConnOf(r), who, "", r.UserAgent)
+	b := c.opts.Access(api.Caller{Principal: who, ClientID: "console", Host: hostOf(r), Listener: Listener})
+	if tenancy.Of(who.Name) != tenancy.Default { // the operator needs the console most when a broker is overloaded
+		server.Pause(r.Context(), b.Throttled(api.UsesTime))
+	}
 	return &request{Request: r, who: who, mode: c.opts.Mode, oldest: &c.oldest, catalog: c.catalog, jobs: &c.jobs,
-		broker:  c.opts.Access(api.Caller{Principal: who, ClientID: "console", Host: hostOf(r), Listener: Listener}),
-		tallies: &c.tallies, icebergAddr: c.icebergAddr}
+		broker: b, tallies: &c.tallies, icebergAddr: c.icebergAddr}
 }
 
 func hostOf(r *http.Request) string { return server.HostOf(r.RemoteAddr) }

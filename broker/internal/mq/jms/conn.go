@@ -131,6 +131,7 @@ func invoke[T, A, R any](
 	if c.broker == nil {
 		return result, errNotOpen
 	}
+	server.Pause(ctx, c.broker.Throttled(api.UsesTime))
 	ctx, cancel := context.WithTimeout(ctx, server.RetryTimeout)
 	defer cancel()
 	began := time.Now()

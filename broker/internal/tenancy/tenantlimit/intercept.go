@@ -11,6 +11,7 @@ import (
 // Before implements ops.Interceptor. The Limiter must precede the client quotas, which answer ops.Throttled.
 func (l *Limiter) Before(c *ops.Call) (err error) {
 	k := tenancy.OfCaller(c.Caller())
+	l.processor.before(k, c)
 	a, limits := l.find(k)
 	if a == nil {
 		return nil
@@ -39,7 +40,9 @@ func (l *Limiter) Before(c *ops.Call) (err error) {
 
 // After implements ops.Interceptor.
 func (l *Limiter) After(c *ops.Call) {
-	switch k := tenancy.OfCaller(c.Caller()); {
+	k := tenancy.OfCaller(c.Caller())
+	l.processor.after(k, c)
+	switch {
 	case k == tenancy.Default:
 	case c.Op.Quota == ops.FetchBytes:
 		l.fetched(k, c.ResultBytes())

@@ -3,6 +3,8 @@
 // Each broker counts what it serves, and asks the other brokers for their counts once a second. Requests are decided
 // locally and never wait for another broker. A broker that does not answer counts as unused, so a fault loosens the
 // limits instead of refusing clients. Nothing is stored. The metadata enforces the limit on partitions.
+//
+// The package also divides the processors of a busy broker among tenants; see processor.go.
 package tenantlimit
 
 import (
@@ -18,9 +20,10 @@ import (
 
 // Limiter keeps the accounts of one broker.
 type Limiter struct {
-	route    *route.Router
-	accounts sync.Map                // tenancy.Key -> *account
-	sampled  atomic.Pointer[[]usage] // what other brokers are told
+	route     *route.Router
+	accounts  sync.Map                // tenancy.Key -> *account
+	sampled   atomic.Pointer[[]usage] // what other brokers are told
+	processor processor
 }
 
 // New returns a Limiter that answers other brokers. The caller runs Run.
@@ -63,6 +66,7 @@ func (l *Limiter) find(k tenancy.Key) (*account, *tenancy.Limits) {
 
 // Connect counts a connection until release is called. CodeThrottled.
 func (l *Limiter) Connect(k tenancy.Key) (release func(), err error) {
+	l.processor.of(k).charge(connectionCost)
 	a, limits := l.find(k)
 	if a == nil {
 		return func() {}, nil
