@@ -37,7 +37,14 @@ type noisyTenant struct {
 	connections *counter
 }
 
+// makeNoise begins with one flood, which the seed selects. Without time for the noisy tenant, it runs all floods.
 func (s *soak) makeNoise(ctx context.Context, o options) error {
+	if o.time == 0 {
+		return s.saturate(ctx, o.seed, floods)
+	}
+	if err := s.saturate(ctx, o.seed, []flood{floods[o.seed%uint64(len(floods))]}); err != nil {
+		return err
+	}
 	quiet := newWorkload(ctx, "quiet", s.cluster, o.seed)
 	s.workloads = append(s.workloads, quiet)
 	n := &noisyTenant{workload: newWorkload(ctx, noisyName, s.cluster, o.seed)}
