@@ -26,9 +26,11 @@ import (
 const (
 	// adjustEvery is longer than the sampling interval of batching.CPU.
 	adjustEvery          = 500 * time.Millisecond
-	loadHigh, loadTarget = 0.8, 0.6
+	loadHigh, loadTarget = 0.75, 0.6
 	// growthMax bounds the factor of one increase.
 	growthMax = 1.15
+	// gain is above 1 because the load falls less than the traffic does: fewer requests share each sync.
+	gain = 1.5
 	// quotaMin is for each processor. Quotas and rates of work are in estimated seconds per second.
 	quotaMin = 0.02
 	keptMin  = 1.0 / 8
@@ -137,7 +139,7 @@ func (p *processor) follow(load, largest, least float64) {
 	}
 	if largest >= p.quota/2 {
 		p.lastUsed = p.adjusted
-		p.quota *= loadTarget / max(load, loadTarget/growthMax)
+		p.quota *= min(math.Pow(loadTarget/load, gain), growthMax)
 	}
 	p.quota = max(p.quota, p.floor, least)
 	if p.adjusted.Sub(p.lastUsed) >= unusedMax {

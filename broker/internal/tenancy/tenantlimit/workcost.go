@@ -15,6 +15,8 @@ const (
 	// stepCost is for a request that a front end has decoded, and for a message that it sends to a consumer.
 	stepCost = 10 * time.Microsecond
 	callCost = 50 * time.Microsecond
+	// writeCost is for a call that writes records, which are replicated and synced.
+	writeCost = 150 * time.Microsecond
 	// changeCost is for an administrative change, which all brokers apply.
 	changeCost     = time.Millisecond
 	connectionCost = 500 * time.Microsecond
@@ -28,6 +30,8 @@ func costOf(op *ops.Op) time.Duration {
 		return stepCost
 	case op.Audited:
 		return changeCost
+	case op.Quota == ops.ProduceBytes:
+		return writeCost
 	}
 	return callCost
 }

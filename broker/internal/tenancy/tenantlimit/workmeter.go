@@ -11,6 +11,8 @@ const (
 	// A tenant saves unused quota for workBurst. One that uses more than half of the quota saves it only for
 	// busyWorkBurst, because its bursts are what delays the others.
 	workBurst, busyWorkBurst = time.Second, 20 * time.Millisecond
+	// A smaller debt is waited for like workDebtMin. A connection can then send several messages, which share a batch.
+	workDebtMin = 10 * time.Millisecond
 	// workDebtMax keeps every wait below server.HoldMax, from which front ends refuse a request.
 	workDebtMax = 500 * time.Millisecond
 )
@@ -73,6 +75,7 @@ func (m *workMeter) wait() time.Duration {
 		return 0
 	}
 	m.throttled.Store(true)
+	debt = max(debt, workDebtMin)
 	return debt/2 + rand.N(debt)
 }
 
