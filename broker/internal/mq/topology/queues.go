@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/registry"
+	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -276,6 +277,21 @@ func (t *Topology) MarkConsumed(ctx context.Context, q *mq.Queue) error {
 // deadLetterWait is how long DeleteQueue waits for the queue's dead letters to be stored, before it refuses.
 const deadLetterWait = 15 * time.Second
 
+// awaitStatus asks the leader of a durable queue until it answers or the deadline has passed. A queue that is down is
+// deleted without a check of its dead letters, so a leader that is only slow must not count as down.
+func (t *Topology) awaitStatus(ctx context.Context, q *mq.Queue, asker mq.Owner, deadline time.Time) mq.QueueStatus {
+	for pauses := wake.NewBackoff(time.Millisecond, 100*time.Millisecond); ; {
+		status := t.cfg.Homes.Statuses(ctx, []*mq.Queue{q}, asker, false)[0]
+		slow := status.Down && q.Topic != "" && !q.Stream && status.Leader != api.NoBroker
+		if !slow || time.Now().After(deadline) || get(t, t.queues, q.Name).Queue == nil {
+			return status
+		}
+		if !wake.Pause(ctx, pauses.NextBackOff()) {
+			return status
+		}
+	}
+}
+
 // DeleteQueue implements mq.Topology.
 func (t *Topology) DeleteQueue(ctx context.Context, req mq.DeleteQueue) (ready int64, err error) {
 	began := time.Now()
@@ -286,7 +302,7 @@ func (t *Topology) DeleteQueue(ctx context.Context, req mq.DeleteQueue) (ready i
 		} else if err != nil {
 			return err
 		}
-		status := t.cfg.Homes.Statuses(ctx, []*mq.Queue{q.Queue}, req.Owner, false)[0]
+		status := t.awaitStatus(ctx, q.Queue, req.Owner, began.Add(deadLetterWait))
 		switch s := (subject{"queue", req.Name}); {
 		case status.Down && (req.IfUnused || req.IfEmpty):
 			return down(req.Name)
@@ -303,7 +319,7 @@ func (t *Topology) DeleteQueue(ctx context.Context, req mq.DeleteQueue) (ready i
 				return err
 			}
 		}
-		if !q.Stream {
+		if !q.Stream && (!status.Down || ready == 0) { // an earlier attempt may have closed the queue
 			ready = status.Ready + status.Delayed
 		}
 		return t.Remove(ctx, q.Queue)
