@@ -195,9 +195,14 @@ differential: bin/replay/flotilla ## Compare with the real servers; SERVERS=rabb
 	./scripts/conformance/differential/setup '$(SERVERS_DIR)' $(SERVERS)
 	$(DIFFERENTIAL) -p 1 -timeout 0 -v $(SERVERS:%=./%) -flotilla '$(CURDIR)/$<' -packages '$(SERVERS_DIR)' -real -seeds $(SEEDS) $(if $(SEED),-seed $(SEED)) $(ARGS)
 
+REPLAY_JOBS ?= 2
+REPLAY_REPORT = $(CURDIR)/bin/replay/second-attempts.txt
+
 replay: bin/replay/flotilla ## Compare with the recorded answers of the real servers; SERVERS=rabbitmq, ARGS=-survey
 	$(DIFFERENTIAL) ./harness
-	$(DIFFERENTIAL) -p 2 -timeout $(TEST_TIMEOUT) $(SERVERS:%=./%) -flotilla '$(CURDIR)/$<' $(ARGS)
+	@: > '$(REPLAY_REPORT)'
+	$(DIFFERENTIAL) -p $(REPLAY_JOBS) -timeout $(TEST_TIMEOUT) $(SERVERS:%=./%) -flotilla '$(CURDIR)/$<' -report '$(REPLAY_REPORT)' $(ARGS); \
+		status=$$?; cat '$(REPLAY_REPORT)'; exit $$status
 
 # Without profile-guided optimisation, this binary is linked from the packages that the tests have compiled.
 bin/replay/flotilla: check-go

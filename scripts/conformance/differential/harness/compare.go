@@ -5,9 +5,10 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 )
 
-// attempts is how often a scenario is run before its result counts, each time with longer waits.
+// attempts is how often a scenario is run against a real server before its result counts. The waits grow each time.
 const attempts = 3
 
 // runner runs scenarios against one server.
@@ -55,35 +56,44 @@ type Difference struct {
 	Steps []Step
 	// Want is the expected answer, and Got is the one that was given.
 	Want, Got []string
+
+	overrun string // see timeLimit
 }
 
 // Step returns the step that differs.
 func (d Difference) Step() Step { return d.Steps[len(d.Steps)-1] }
 
 func (d Difference) String() string {
-	return fmt.Sprintf("step %d: %s\n%s%s", len(d.Steps), d.Step(), marked("want", d.Want), marked("got ", d.Got))
+	text := fmt.Sprintf("step %d: %s\n%s%s", len(d.Steps), d.Step(), marked("want", d.Want), marked("got ", d.Got))
+	if d.overrun != "" {
+		text += "  " + d.overrun + "\n"
+	}
+	return text
 }
 
 // compare returns the first difference from the scenario's answers, or nil.
 func (r *runner) compare(ctx context.Context, s Scenario, p pace) (*Difference, error) {
 	var found *Difference
+	var limit timeLimit
 	err := r.run(ctx, s, func(i int, session Session) bool {
 		want := s.Steps[i].expected()
 		if r.server.Real {
 			want = s.Steps[i].Real
 		}
-		got := do(session, Call{Step: s.Steps[i], Context: ctx, pace: p, want: want, compares: true})
+		var unchanged time.Duration
+		got := do(session, Call{Step: s.Steps[i], Context: ctx, pace: p, want: want, compares: true, unchanged: &unchanged})
+		limit.note(s.Steps[i], i+1, time.Now().Add(-unchanged))
 		if !slices.Equal(got, want) {
-			found = &Difference{Steps: s.Steps[:i+1], Want: want, Got: got}
+			found = &Difference{Steps: s.Steps[:i+1], Want: want, Got: got, overrun: limit.overrun}
 		}
 		return found == nil
 	})
 	return found, err
 }
 
-// replay compares a golden trace. Scenarios with timers depend on the machine's speed, so it tries again after a
-// difference, and reports each one to note.
-func (r *runner) replay(ctx context.Context, s Scenario, note func(...any)) error {
+// reproduce checks that a real server can give the answers of a golden trace. That server is not under test, so
+// reproduce tries again after a difference, and reports each one to note.
+func (r *runner) reproduce(ctx context.Context, s Scenario, note func(...any)) error {
 	var err error
 	for attempt := range attempts {
 		var found *Difference

@@ -21,7 +21,7 @@ const (
 	differs outcome = "new difference"
 	// unstable means that the real server answers differently from run to run, so that nothing can be compared.
 	unstable outcome = "unstable on the real server"
-	// intermittent means that Flotilla differed from a confirmed trace in one run, but not in the next.
+	// intermittent means that Flotilla differed from a confirmed trace in one run, but not in the next. It fails the test.
 	intermittent outcome = "intermittent on Flotilla"
 )
 
@@ -65,7 +65,7 @@ func (e *explorer) once(ctx context.Context, s Scenario, p pace) result {
 
 // confirmed is like once, but repeats the steps up to a difference with longer waits on both servers.
 func (e *explorer) confirmed(ctx context.Context, s Scenario) result {
-	first := e.once(ctx, s, e.suite.pace(0))
+	first := e.once(ctx, s, e.suite.replayPace())
 	if first.err != nil || first.outcome != differs {
 		return first
 	}
@@ -78,7 +78,7 @@ func (e *explorer) confirmed(ctx context.Context, s Scenario) result {
 		return second
 	case !repeats:
 		first.outcome = unstable
-	case second.outcome == same:
+	case second.outcome != differs:
 		first.outcome = intermittent
 	default:
 		return second
@@ -134,7 +134,9 @@ func (e *explorer) explore(t *testing.T, first uint64, n int) {
 		switch r.outcome {
 		case differs:
 			kinds[r.difference.kind()] = append(kinds[r.difference.kind()], r)
-		case unstable, intermittent:
+		case intermittent:
+			t.Errorf("a seed is %s:\n%v%v", r.outcome, r.scenario.withSteps(r.difference.Steps), r.difference)
+		case unstable:
 			t.Logf("%s is %s at %v", r.scenario.Name, r.outcome, r.difference)
 		}
 	}

@@ -146,10 +146,10 @@ func TestReplayFailsOnADifference(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := e.reference.replay(t.Context(), trace, t.Log); err != nil {
+		if err := e.reference.reproduce(t.Context(), trace, t.Log); err != nil {
 			t.Errorf("the real server: %v", err)
 		}
-		if err := e.flotilla.replay(t.Context(), trace, func(...any) {}); err == nil {
+		if err := e.flotilla.replay(t.Context(), trace, func(Difference) {}); err == nil {
 			t.Error("the faulty server passed")
 		}
 	})

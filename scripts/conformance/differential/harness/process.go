@@ -47,6 +47,9 @@ func StartProcess(t *testing.T, cmd *exec.Cmd) *Process {
 		case <-p.ended:
 			t.Errorf("%s ended by itself (%v): %s", p.name, cmd.ProcessState, p.tail(10*shownOutput))
 		default:
+			if t.Failed() {
+				t.Logf("the output of %s ends with: %s", p.name, p.tail(shownOutput))
+			}
 		}
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 		<-p.ended

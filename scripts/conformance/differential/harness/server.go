@@ -81,11 +81,19 @@ func serve(t *testing.T, server *Server) {
 	<-ctx.Done()
 }
 
+// FixedLeaders is the argument of Configure that leaves each partition with its first leader. On a busy machine, that
+// is not always the preferred one. The transfer would come seconds later, and a single real server has nothing like it.
+const FixedLeaders = "--set=auto.leader.rebalance.enable=false"
+
 func (s *Suite) startFlotilla(t *testing.T) *Server {
+	var server *Server
 	if s.StartFlotilla != nil {
-		return s.StartFlotilla(t)
+		server = s.StartFlotilla(t)
+	} else {
+		server = StartDev(t)
 	}
-	return StartDev(t)
+	Configure(t, server, FixedLeaders)
+	return server
 }
 
 // Binary returns the path of the flotilla binary.
@@ -122,4 +130,13 @@ func StartDev(t *testing.T, flags ...string) *Server {
 		return len(server.Addrs) > 0
 	})
 	return server
+}
+
+// Configure changes settings of a cluster from StartDev. The arguments are those of 'flotilla cluster settings'.
+func Configure(t *testing.T, server *Server, args ...string) {
+	t.Helper()
+	args = append([]string{"cluster", "settings", "--brokers", server.Addr("grpc", 0)}, args...)
+	if out, err := exec.Command(server.Facts["binary"], args...).CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v: %s", args, err, out)
+	}
 }

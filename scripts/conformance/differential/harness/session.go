@@ -28,6 +28,8 @@ type Call struct {
 	pace     pace
 	want     []string
 	compares bool // whether want is known
+	// unchanged, if not nil, receives for how long Settle went on waiting after its result was complete.
+	unchanged *time.Duration
 }
 
 // pace says how long a run waits for a server.
@@ -56,6 +58,9 @@ func (c Call) Settle(observe func() []string) []string {
 		if next := cleaned(observe()); !slices.Equal(next, last) {
 			last, since = next, time.Now()
 		}
+	}
+	if c.unchanged != nil {
+		*c.unchanged = time.Since(since)
 	}
 	return last
 }
@@ -90,32 +95,34 @@ func (c Call) Pause(d time.Duration) bool {
 	}
 }
 
-// cleaned returns lines that a trace file can hold.
+// cleaned returns lines that a trace file can hold. It must not change them a second time, because an answer is cleaned
+// both in Settle and afterwards.
 func cleaned(lines []string) []string {
 	var clean []string
 	for _, line := range lines {
 		if strings.ContainsFunc(line, func(r rune) bool { return !strconv.IsPrint(r) || r == '\uFFFD' }) {
-			line = strconv.Quote(line)
+			line = strings.ReplaceAll(strconv.Quote(line), "\uFFFD", `\ufffd`)
 		}
 		clean = append(clean, strings.TrimSpace(line))
 	}
 	return clean
 }
 
-// do runs a step. The verb "wait DURATION" is common to all suites. On a second attempt it waits a little longer, since
-// a busy server acts late on its timers.
+// do runs a step. The verbs "wait DURATION" and "within DURATION" (see timeLimit) are common to all suites.
 func do(session Session, call Call) []string {
 	ctx, cancel := context.WithTimeout(call.Context, stepTimeout)
 	defer cancel()
 	call.Context = ctx
-	if call.Verb != "wait" {
+	if call.Verb != "wait" && call.Verb != "within" {
 		return cleaned(session.Do(call))
 	}
 	d, err := time.ParseDuration(call.Arg(0))
 	if err != nil {
 		return []string{err.Error()}
 	}
-	call.Pause(d + call.pace.quiet)
+	if call.Verb == "wait" {
+		call.Pause(d + call.pace.quiet)
+	}
 	return nil
 }
 

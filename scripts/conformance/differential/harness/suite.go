@@ -120,7 +120,7 @@ func record(t *testing.T, reference *runner, files []traceFile) {
 	handwritten := slices.DeleteFunc(slices.Clone(files), func(f traceFile) bool { return f.path == seedsFile })
 	eachScenario(t, reference.suite, handwritten, func(t *testing.T, _ traceFile, s *Scenario) {
 		if !*updateFlag {
-			if err := reference.replay(t.Context(), *s, t.Log); err != nil {
+			if err := reference.reproduce(t.Context(), *s, t.Log); err != nil {
 				t.Errorf("the real server does not give the recorded answer; run with -update: %v", err)
 			}
 			return
@@ -147,10 +147,11 @@ func replay(t *testing.T, flotilla *runner, files []traceFile) {
 		t.Fatal("there are no golden traces")
 	}
 	eachScenario(t, flotilla.suite, files, func(t *testing.T, file traceFile, s *Scenario) {
+		report := func(first Difference) { reportAttempt(t, flotilla.suite.Server, first) }
 		if *surveyFlag {
 			survey(t, flotilla, *s)
-		} else if err := flotilla.replay(t.Context(), *s, t.Log); err != nil {
-			t.Errorf("Flotilla differs from %s in %s", flotilla.suite.Server, file.path)
+		} else if err := flotilla.replay(t.Context(), *s, report); err != nil {
+			t.Errorf("Flotilla differs from %s in %s: %v", flotilla.suite.Server, file.path, err)
 		}
 	})
 }

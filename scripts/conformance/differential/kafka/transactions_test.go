@@ -139,11 +139,17 @@ func (s *session) endTransaction() []string {
 	return s.answer(resp, failure)
 }
 
-// transaction TRANSACTIONAL-ID
+// transaction TRANSACTIONAL-ID [await=true]
 func (s *session) describeTransaction() []string {
 	id := s.name(s.step.Arg(0))
-	return s.request(s.coordinator(transactionCoordinator, id),
-		&kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}})
+	describe := func() []string {
+		return s.request(s.coordinator(transactionCoordinator, id),
+			&kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}})
+	}
+	if s.step.Bool("await") {
+		return s.step.Settle(describe)
+	}
+	return describe()
 }
 
 // transactions [by=PRODUCER] [regex=PATTERN]. The answer has the scenario's transactions from all brokers.

@@ -58,10 +58,6 @@ func startFlotilla(t *testing.T) *harness.Server {
 	if flag.Lookup("real").Value.String() == "true" {
 		server.Facts["tools"] = filepath.Join(harness.Package(t, "mosquitto"), "bin")
 	}
-	out, err := exec.Command(server.Facts["binary"], "cluster", "settings", "--brokers", server.Addr("grpc", 0),
-		"--set", "mqtt.sys.interval.ms=1000").CombinedOutput()
-	if err != nil {
-		t.Fatalf("set the interval of the statistics: %v: %s", err, out)
-	}
+	harness.Configure(t, server, "--set=mqtt.sys.interval.ms=1000")
 	return server
 }

@@ -23,6 +23,7 @@ type session struct {
 	server    *harness.Server
 	namespace string
 	readers   sync.WaitGroup
+	timedOut  bool // the current step has waited in vain
 
 	mu          sync.Mutex // guards the rest, and the connections
 	changed     chan struct{}
@@ -60,6 +61,7 @@ func (s *session) await(call harness.Call, condition func() bool) {
 		select {
 		case <-s.changed:
 		case <-timeout:
+			s.timedOut = true
 			return
 		case <-call.Context.Done():
 			return
@@ -86,6 +88,7 @@ func (s *session) shown(text string) string {
 }
 
 func (s *session) Do(call harness.Call) []string {
+	s.timedOut = false
 	var direct []string
 	switch call.Verb {
 	case "connect":
@@ -102,6 +105,9 @@ func (s *session) Do(call harness.Call) []string {
 	}
 	s.ping(call)
 	s.ping(call)
+	if s.timedOut {
+		direct = append(direct, "a request has no response")
+	}
 	var reported map[*connection][ranks]int
 	lines := call.Settle(func() []string {
 		var arrived []string

@@ -23,6 +23,7 @@ const securedPrefix = "secured "
 func startFlotilla(t *testing.T) *harness.Server {
 	dir := t.TempDir()
 	server, secured := harness.StartDev(t), harness.StartDev(t, "--secure", "--dir", dir)
+	harness.Configure(t, secured, harness.FixedLeaders, "--config", filepath.Join(dir, "clients", "flotilla.yaml"))
 	for name, addrs := range secured.Addrs {
 		server.Addrs[securedPrefix+name] = addrs
 	}
