@@ -102,7 +102,7 @@ func (c *conn) lookup(ctx context.Context, r *wire.Lookup) (any, error) {
 		}
 		switch addr, err := host.AddrOf(ctx, t.Leader, c.server.Name); {
 		case addr != "":
-			return &wire.LookupResponse{RequestID: r.RequestID, Outcome: wire.LookupConnect, Authoritative: true,
+			return &wire.LookupResponse{RequestID: r.RequestID, Outcome: c.lookupOutcome(r, t.Leader), Authoritative: true,
 				URL: "pulsar://" + addr, TLSURL: "pulsar+ssl://" + addr}, nil
 		case err == nil:
 			return nil, refuse(wire.ServiceNotReady, "broker %d leads %s and has no --pulsar-addr", t.Leader, t.name)
@@ -110,6 +110,20 @@ func (c *conn) lookup(ctx context.Context, r *wire.Lookup) (any, error) {
 			return nil, refuse(wire.ServiceNotReady, "%s has no available leader", t.name)
 		}
 	}
+}
+
+// lookupOutcome redirects Go's client to the leader, at most once. After CloseConsumer, that client starts to reconnect
+// before its connection has removed the consumer's handler. If the new handler is registered first, the connection
+// removes that one, and discards all further messages. A lookup on the same connection ends only after the removal.
+func (c *conn) lookupOutcome(r *wire.Lookup, leader api.BrokerID) int32 {
+	if isGoClient(c.version) && !r.Authoritative && leader != c.server.host.ID {
+		return wire.LookupRedirect
+	}
+	return wire.LookupConnect
+}
+
+func isGoClient(version string) bool {
+	return strings.HasPrefix(version, "Pulsar-Go") || strings.HasPrefix(version, "Pulsar Go")
 }
 
 // listTopics leaves patterns to the client, whose dialect of regular expressions they are in.

@@ -340,7 +340,7 @@ func rejection(version string) (code wire.Code, skips bool) {
 		return wire.NotAllowed, true
 	case strings.HasPrefix(version, "Pulsar-CPP"): // after any other code it reconnects and resends, without a timeout
 		return wire.ChecksumError, true
-	case strings.HasPrefix(version, "Pulsar-Go"), strings.HasPrefix(version, "Pulsar Go"):
+	case isGoClient(version):
 		return wire.UnknownError, false // it would ignore all receipts after NotAllowed
 	}
 	return wire.NotAllowed, false

@@ -250,8 +250,9 @@ type PartitionsResponse struct {
 
 // Lookup asks for a topic's broker.
 type Lookup struct {
-	Topic     string `pb:"1!"`
-	RequestID uint64 `pb:"2!"`
+	Topic         string `pb:"1!"`
+	RequestID     uint64 `pb:"2!"`
+	Authoritative bool   `pb:"3"` // the client follows a redirect
 }
 
 // LookupResponse answers a Lookup.

@@ -45,8 +45,9 @@ const (
 
 // Values of LookupResponse.Outcome.
 const (
-	LookupConnect = 1
-	LookupFailed  = 2
+	LookupRedirect = 0
+	LookupConnect  = 1
+	LookupFailed   = 2
 )
 
 // Values of GetTopics.Mode. Any other selects all topics.

@@ -60,7 +60,7 @@ func TestCluster(t *testing.T) {
 	for name, test := range map[string]func(cluster){
 		"lookups": lookups, "Kafka": kafkaBothWays, "refused sends": refusedSends, "malformed": malformed,
 		"access modes": accessModes, "consumer": consumerCommands, "schemas": schemaCommands,
-		"refusals by client": refusalsByClient, "lost refusal": lostRefusal,
+		"refusals by client": refusalsByClient, "lost refusal": lostRefusal, "redirects": redirects,
 	} {
 		wg.Go(func() { t.Run(name, func(t *testing.T) { test(cluster{t, c.brokers}) }) })
 	}
@@ -79,6 +79,22 @@ func TestSingleBroker(t *testing.T) {
 		"advertised size": advertisedSize, "topic watcher": topicWatcher,
 	} {
 		t.Run(name, func(t *testing.T) { test(cluster{t, brokers}) })
+	}
+}
+
+func redirects(c cluster) {
+	c.create("redirected")
+	for _, id := range c.brokers.Running() {
+		addr := c.brokers.Broker(id).Addr("pulsar")
+		ask := func(client string, redirected bool) *wire.LookupResponse {
+			p := dial(c, addr, nil)
+			expect[wire.Connected](p.send(&wire.Connect{ClientVersion: client, ProtocolVersion: 21}))
+			return expect[wire.LookupResponse](p.send(&wire.Lookup{Topic: full("redirected"), Authoritative: redirected}))
+		}
+		found := ask("Pulsar-Go-v0.21.0", false)
+		equal(c, found.Outcome == wire.LookupRedirect, found.URL != "pulsar://"+addr)
+		equal(c, ask("Pulsar-Go-v0.21.0", found.Authoritative).Outcome, wire.LookupConnect)
+		equal(c, ask("Pulsar-Java-v4.0.0", false).Outcome, wire.LookupConnect)
 	}
 }
 
