@@ -155,8 +155,14 @@ func (c *connection) receive(p *packets.Publish) {
 	}
 }
 
+// release notes a PUBREL, unless it is for a statistic. Those are due at any time, so a connection can end between the
+// choice of a packet ID and its PUBLISH. The next connection then gets a PUBREL for an unknown ID.
 func (c *connection) release(p *packets.Pubrel) {
-	if of := c.delivered[p.PacketID]; of != statisticPayload {
+	of, known := c.delivered[p.PacketID]
+	if !known && c.session.watchesStatistics {
+		of = statisticPayload
+	}
+	if of != statisticPayload {
 		c.note(rankRelease, "pubrel %s %s", of, c.outcome(p.ReasonCode, p.Properties))
 	}
 	c.answer(&packets.Pubcomp{PacketID: p.PacketID})

@@ -32,6 +32,8 @@ type session struct {
 	clientIDs   map[string]map[uint16]string // see connection.delivered
 	retained    map[string]bool              // the topics that may have a retained message
 	packetID    uint16
+
+	watchesStatistics bool // a step has subscribed to one
 }
 
 func open(_ context.Context, server *harness.Server, namespace string) (harness.Session, error) {

@@ -195,6 +195,7 @@ func (s *session) send(c *connection, step harness.Step) error {
 		p := &packets.Subscribe{PacketID: s.nextID(step), Properties: users}
 		p.Properties.SubscriptionIdentifier = optional[int](step, "sub-id")
 		for _, filter := range s.filters(step) {
+			s.watchesStatistics = s.watchesStatistics || isStatistic(filter)
 			p.Subscriptions = append(p.Subscriptions, packets.SubOptions{Topic: filter, QoS: byte(step.Int("qos", 0)),
 				NoLocal: step.Bool("no-local"), RetainAsPublished: step.Bool("as-published"),
 				RetainHandling: byte(step.Int("handling", 0))})

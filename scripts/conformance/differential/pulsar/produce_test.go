@@ -73,8 +73,7 @@ func (s *session) createProducer(call harness.Call) []string {
 	}
 	if call.Option("mode") == "wait" {
 		s.producers[label] = p
-		go func() { s.note(label, event{text: create()}) }()
-		return nil
+		return s.awaitQueued(call, p, func() { s.note(label, event{text: create()}) })
 	}
 	answer := create()
 	if p.client != nil {

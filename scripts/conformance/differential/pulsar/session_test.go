@@ -32,6 +32,7 @@ type session struct {
 	producers map[string]*producer
 	consumers map[string]*consumer
 	sent      map[string]*sent
+	queued    chan struct{} // see queueLog
 
 	transactions map[string]pulsar.Transaction
 	sockets      map[string]*net.TCPConn
@@ -67,6 +68,7 @@ var queries = map[string]verb{
 
 func open(ctx context.Context, server *harness.Server, namespace string) (harness.Session, error) {
 	s := &session{server: server, namespace: "public/" + namespace, clients: map[string]pulsar.Client{},
+		queued:    make(chan struct{}, 1),
 		producers: map[string]*producer{}, consumers: map[string]*consumer{}, sent: map[string]*sent{},
 		events: map[string][]event{}, transactions: map[string]pulsar.Transaction{}, sockets: map[string]*net.TCPConn{}}
 	if r := s.request(ctx, 0, http.MethodPut, s.namespacePath(), ""); r.status != http.StatusNoContent {
@@ -195,7 +197,7 @@ func (s *session) client(call harness.Call) pulsar.Client {
 	// A single server has one address, and must get as many connections as a cluster.
 	key := fmt.Sprint(url, "#", call.Int("broker", 0), call.Verb == "begin")
 	if s.clients[key] == nil {
-		client, err := pulsar.NewClient(pulsar.ClientOptions{URL: url, Logger: log.DefaultNopLogger(),
+		client, err := pulsar.NewClient(pulsar.ClientOptions{URL: url, Logger: queueLog{log.DefaultNopLogger(), s.queued},
 			OperationTimeout: operationTimeout, MetricsCardinality: pulsar.MetricsCardinalityNone,
 			EnableTransaction: call.Verb == "begin"})
 		if err != nil {
