@@ -16,8 +16,9 @@ import (
 // that history.
 //
 //  1. The leader notes the offset before TopicsChanged returns, so later messages get the new TTL.
-//  2. Until a new leader has confirmed its policy, it replicates nothing, and dates any change to the start of its
-//     term. A change that the previous leader has not replicated therefore takes effect there.
+//  2. Until a new leader has confirmed its policy, it replicates nothing, and cannot tell when a change was made.
+//     A longer TTL, or a return to the replicated one, then applies from the start of its term. A shorter one applies
+//     only to later messages, so that none expires early.
 //  3. A queue without a history has always had its present TTL, unless the policy is Adopted.
 //  4. A subscription has no history. Its present TTL applies to all messages that it has not read yet.
 
@@ -58,6 +59,17 @@ func (h ttlHistory) with(next ttlPeriod, logStart record.Offset) ttlHistory {
 	if len(h) > ttlPeriodsMax {
 		h[1] = ttlPeriod{h[0].from, longerTTL(h[0].ms, h[1].ms)}
 		h = h[1:]
+	}
+	return h
+}
+
+// withAtLeast is like with, but each message keeps the TTL that it has in seen if that is longer.
+func (h ttlHistory) withAtLeast(next ttlPeriod, seen ttlHistory, logStart record.Offset) ttlHistory {
+	h = h.with(ttlPeriod{next.from, longerTTL(seen.at(next.from), next.ms)}, logStart)
+	for _, p := range seen {
+		if p.from > next.from {
+			h = h.with(ttlPeriod{p.from, longerTTL(p.ms, next.ms)}, logStart)
+		}
 	}
 	return h
 }
@@ -120,6 +132,11 @@ func (t *term) trackTTL(confirmed bool) {
 	}
 	if settings.policy.expires() {
 		next.ms = settings.policy.TTL.Milliseconds()
+	}
+	changed := len(stored) == 0 || stored[len(stored)-1].ms != next.ms
+	if current != nil && !tr.confirmed && changed && !withheld(log) {
+		history = stored.withAtLeast(next, *current, offsets.LogStart)
+		next.from = offsets.HighWatermark
 	}
 	history = history.with(next, offsets.LogStart)
 	if current == nil || !slices.Equal(history, *current) {

@@ -60,6 +60,23 @@ func TestUnconfirmedTTLIsNotRecorded(t *testing.T) {
 	})
 }
 
+func TestUnconfirmedTTLSparesEarlierMessages(t *testing.T) {
+	withQueue(t, Settings{Queue: true, TTLHistory: true}, func(_ *testing.T, p *fakePartition) {
+		p.setTTL(-1)
+		p.alone.Store(true)
+		p.fail()
+		synctest.Wait()
+		p.send(1)
+		p.setTTL(time.Second)
+		p.send(1)
+		p.setTTL(2 * time.Second)
+		p.alone.Store(false)
+		p.wantDead(time.Minute)
+		p.hold(5, 0)
+		p.wantDead(time.Second, "1 expired")
+	})
+}
+
 func TestTTLHistoryIsNotReplicatedAtLevel9(t *testing.T) {
 	withQueue(t, Settings{Queue: true}, func(t *testing.T, p *fakePartition) {
 		p.setTTL(-1)
