@@ -122,7 +122,7 @@ func (g *groupTerm) forward() {
 		}
 		if n == 0 && err != nil {
 			pause = nextForwardPause(pause)
-			wake.Pause(g.ctx, pause)
+			g.pauseForwarding(pause)
 			continue
 		}
 		pause = 0
@@ -142,6 +142,21 @@ func (g *groupTerm) forward() {
 		case <-unfit.retry:
 			unfit = unfitLetters{pause: unfit.pause}
 		case <-g.ctx.Done():
+		}
+	}
+}
+
+// pauseForwarding waits after a failure. If the settings were unconfirmed, their confirmation ends the pause, because
+// this broker is then in contact with the cluster again.
+func (g *groupTerm) pauseForwarding(pause time.Duration) {
+	if g.t.confirmed() {
+		wake.Pause(g.ctx, pause)
+		return
+	}
+	for ; pause > 0 && g.ctx.Err() == nil; pause -= tendEvery / 4 {
+		wake.Pause(g.ctx, tendEvery/4)
+		if g.t.confirmed() {
+			return
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -18,6 +19,20 @@ func TestUnroutedDeadLettersDelayNoOthers(t *testing.T) {
 		if c, err := p.service.Count(t.Context(), ""); err != nil || c.Dead != unrouted {
 			t.Errorf("%+v, %v", c, err)
 		}
+	})
+}
+
+func TestDeadLettersResumeWhenSettingsAreConfirmed(t *testing.T) {
+	withPolicy(t, func(p *Policy) { p.MaxLength = 1 }, func(_ *testing.T, p *fakePartition) {
+		p.refuseDead(errors.New("no leader"))
+		p.send(2)
+		p.wantDead(time.Second)
+		p.alone.Store(true)
+		p.fail()
+		p.refuseDead(nil)
+		p.wantDead(15 * time.Second)
+		p.alone.Store(false)
+		p.wantDead(tendEvery, "0 length")
 	})
 }
 
