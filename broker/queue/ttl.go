@@ -5,6 +5,7 @@ import (
 	"sort"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/broker/wire"
@@ -19,7 +20,8 @@ import (
 //  2. Until a new leader has confirmed its policy, it replicates nothing, and cannot tell when a change was made.
 //     A longer TTL, or a return to the replicated one, then applies from the start of its term. A shorter one applies
 //     only to later messages, so that none expires early.
-//  3. A queue without a history has always had its present TTL, unless the policy is Adopted.
+//  3. A queue without a history has always had its present TTL, unless the policy is Adopted or has a longer
+//     EarlierTTL. The backlog then has no TTL, or the earlier one.
 //  4. A subscription has no history. Its present TTL applies to all messages that it has not read yet.
 
 const (
@@ -72,6 +74,13 @@ func (h ttlHistory) withAtLeast(next ttlPeriod, seen ttlHistory, logStart record
 		}
 	}
 	return h
+}
+
+func ttlMs(ttl time.Duration) int64 {
+	if ttl < 0 {
+		return noTTL
+	}
+	return ttl.Milliseconds()
 }
 
 func longerTTL(a, b int64) int64 {
@@ -132,6 +141,11 @@ func (t *term) trackTTL(confirmed bool) {
 	}
 	if settings.policy.expires() {
 		next.ms = settings.policy.TTL.Milliseconds()
+	}
+	first := current == nil && len(stored) == 0
+	if first && settings.TTLHistory && !withheld(log) {
+		history = ttlHistory{{next.from, longerTTL(ttlMs(settings.policy.EarlierTTL), next.ms)}}
+		next.from = offsets.HighWatermark
 	}
 	changed := len(stored) == 0 || stored[len(stored)-1].ms != next.ms
 	if current != nil && !tr.confirmed && changed && !withheld(log) {

@@ -77,6 +77,27 @@ func TestUnconfirmedTTLSparesEarlierMessages(t *testing.T) {
 	})
 }
 
+func TestFailoverBeforeTheFirstHistoryShortensNoTTL(t *testing.T) {
+	for earlier, dead := range map[time.Duration][]string{-1: nil, time.Hour: {"0 expired", "1 expired"}} {
+		withQueue(t, Settings{Queue: true, TTLHistory: true}, func(_ *testing.T, p *fakePartition) {
+			p.alone.Store(true)
+			p.setTTL(earlier)
+			p.send(1)
+			p.setPolicy(func(p *Policy) { p.TTL, p.EarlierTTL = time.Second, earlier })
+			p.fail()
+			p.send(1)
+			p.alone.Store(false)
+			p.wantDead(time.Minute)
+			p.fail()
+			p.wantDead(time.Hour, dead...)
+			if dead == nil {
+				p.hold(5, 0)
+				p.wantDead(time.Second, "1 expired")
+			}
+		})
+	}
+}
+
 func TestTTLHistoryIsNotReplicatedAtLevel9(t *testing.T) {
 	withQueue(t, Settings{Queue: true}, func(t *testing.T, p *fakePartition) {
 		p.setTTL(-1)

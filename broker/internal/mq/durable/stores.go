@@ -70,13 +70,25 @@ func (s *Stores) QueueChanged(q *mq.Queue) {
 	if q.Topic == "" || q.Stream {
 		return
 	}
-	s.policies.Store(keyOf(q), &storedPolicy{policy: s.policyOf(q), id: q.Part(0).ID})
+	s.storePolicy(q)
 	t := s.cfg.Route.Metadata.Latest().Topic(q.Topic)
 	for i := 0; t != nil && i < len(t.Partitions); i++ {
 		if service, err := s.service(api.TopicPartition{Topic: q.Topic, Partition: int32(i)}, q.TopicID); err == nil {
 			service.Subscription(q.Subscription).PolicyChanged()
 		}
 	}
+}
+
+// storePolicy runs on every broker, so a new leader knows of a longer TTL that its predecessor has not replicated.
+func (s *Stores) storePolicy(q *mq.Queue) {
+	policy := s.policyOf(q)
+	if old := s.Policy(q.TopicID); old != nil && q.Subscription == "" {
+		policy.EarlierTTL = max(old.TTL, old.EarlierTTL)
+		if old.TTL < 0 || old.EarlierTTL < 0 {
+			policy.EarlierTTL = -1
+		}
+	}
+	s.policies.Store(keyOf(q), &storedPolicy{policy: policy, id: q.Part(0).ID})
 }
 
 // QueueRemoved reports a queue that was deleted.
