@@ -204,7 +204,7 @@ func (d *desk) run() {
 	for {
 		select {
 		case <-d.wake:
-			if customers := d.next(false); len(customers) > 0 {
+			if customers := d.next(); len(customers) > 0 {
 				d.serve(customers)
 				d.t.tend()
 			}
@@ -216,33 +216,42 @@ func (d *desk) run() {
 		case <-idle.C:
 		case <-d.t.Context().Done():
 		}
-		late := d.next(true)
-		if len(late) == 0 {
+		closed := d.closeIfIdle()
+		if closed {
 			return
 		}
-		d.serve(late)
+		d.serve(d.next())
 		idle.Reset(lingering)
 	}
 }
 
-// next takes all who wait. If there are none, it may close the desk.
-func (d *desk) next(mayClose bool) []*customer {
+// next takes all who wait.
+func (d *desk) next() []*customer {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	customers := d.waiting
 	d.waiting = nil
-	if mayClose && len(customers) == 0 {
-		d.open = false
-		d.closeStock()
-		d.shelf, d.old, d.lanes = shelf{}, finder{}, nil
-	}
 	return customers
+}
+
+// closeIfIdle closes the desk unless customers wait. While the term lasts, the desk also stays open for its stock,
+// including what is on its way. A closed desk gives that back in the background, where a later Take can overtake it.
+func (d *desk) closeIfIdle() (closed bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.waiting) > 0 || d.stock.before(maxOffset) > 0 && d.t.Context().Err() == nil {
+		return false
+	}
+	d.open = false
+	d.closeStock()
+	d.shelf, d.old, d.lanes = shelf{}, finder{}, nil
+	return true
 }
 
 // serve gives messages to customers, in the order in which they came. That takes several commands where the first ones
 // only pass messages that nobody gets now. Those who come meanwhile join in.
 func (d *desk) serve(customers []*customer) {
-	for ; len(customers) > 0; customers = append(customers, d.next(false)...) {
+	for ; len(customers) > 0; customers = append(customers, d.next()...) {
 		customers = slices.DeleteFunc(customers, func(c *customer) bool { return c.state.Load() == customerLeft })
 		if len(customers) == 0 {
 			return

@@ -89,6 +89,29 @@ func TestStockGoesBack(t *testing.T) {
 	})
 }
 
+// TestSlowStockKeepsItsPlace: a message that is locked with its batch goes before later ones, however long the batch
+// takes to commit.
+func TestSlowStockKeepsItsPlace(t *testing.T) {
+	for _, commit := range []time.Duration{lingering - stockLife/2, 3 * lingering} {
+		awaited(t, commit.String(), Settings{}, func(t *testing.T, p *fakePartition) {
+			synctest.Wait()
+			p.service.cfg.GiveBack = func(string, []Message) {} // a broker does this later, in the background
+			p.service.Expect("", 3, UntilSettled)
+			batch := p.store(time.Now().UnixMilli(), 1, nil, nil)
+			h, _ := record.ParseHeader(batch)
+			cmd, done := p.machine.Piggyback(h, batch)
+			<-time.After(commit) // on the virtual clock
+			done(p.apply(cmd))
+			<-time.After(stockLife * 3 / 4)
+			p.send(1)
+			got, err := p.service.Take(t.Context(), TakeRequest{Max: 1, MaxBytes: 1 << 20, Lock: UntilSettled})
+			if err != nil || len(got) != 1 || got[0].Offset != 1 {
+				t.Errorf("got %+v, %v; want message 1", got, err)
+			}
+		})
+	}
+}
+
 // TestMoreCustomersThanStock: the others get what is behind it.
 func TestMoreCustomersThanStock(t *testing.T) {
 	awaited(t, "plain", Settings{}, func(t *testing.T, p *fakePartition) {
