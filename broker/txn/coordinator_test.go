@@ -458,6 +458,22 @@ func TestUnusedIDsAreForgotten(t *testing.T) {
 	})
 }
 
+func TestShortRetentionIsHonoured(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newCluster(t).follow()
+		n.settings.Retention = time.Minute
+		n.takeOver()
+		defer n.LeaderStop()
+		n.init()
+		<-time.After(2*time.Minute + time.Second) // on the virtual clock
+		n.machine.view("x", func(p *producer) {
+			if p != nil {
+				t.Error("the ID is still there after twice its retention")
+			}
+		})
+	})
+}
+
 // TestManyIDs: IDs that are used once take no room from the transactions of others, and are forgotten early.
 func TestManyIDs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -62,6 +62,8 @@ const (
 	doneAgain = time.Second
 	// forgetEvery is how often to look for IDs that nobody uses any more.
 	forgetEvery = 10 * time.Minute
+	// forgetEveryMin bounds the cost of looking, however short the retention is.
+	forgetEveryMin = 10 * time.Second
 )
 
 // begin starts a term: it goes on with all decisions that are not carried out. Timeouts count from when this
@@ -87,7 +89,7 @@ func (c *Coordinator) begin(st *service.Term) (_ *term, end func()) {
 			t.carryOut(p)
 		}
 	})
-	t.timers.Set("", time.Now().Add(forgetEvery), 0)
+	t.timers.Set("", time.Now().Add(t.forgetInterval()), 0)
 	t.Go(func() { t.timers.Run(t.Context(), t.expired) })
 	return t, func() {
 		t.machine.observe(nil)
@@ -181,10 +183,15 @@ func (t *term) expired(tm service.Timer[string]) {
 	})
 }
 
+// forgetInterval is shorter than forgetEvery if IDs expire sooner.
+func (t *term) forgetInterval() time.Duration {
+	return min(forgetEvery, max(t.c.settings.Retention, forgetEveryMin))
+}
+
 // forget proposes to forget the IDs that nobody uses, if there are any, so that an idle partition's log does not grow.
 // A clock that has just jumped ahead is not believed.
 func (t *term) forget() {
-	t.timers.Set("", time.Now().Add(forgetEvery), 0)
+	t.timers.Set("", time.Now().Add(t.forgetInterval()), 0)
 	t.forgetConnections()
 	t.ledger.Decay()
 	if checked := t.c.cfg.ClockChecked; checked != nil && !checked() {
