@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,6 +28,8 @@ type history struct {
 	appends  []*dto.Bucket
 	at       time.Time
 	lags     map[seriesKey]Lag // of the last step
+	// ofDeleted is what deleted topics have counted. It keeps the broker's totals from falling.
+	ofDeleted map[api.Measure]float64
 
 	readers map[ReaderKey]*readerLines
 	sample  atomic.Pointer[func() map[ReaderKey]ReaderSample]
@@ -96,6 +99,7 @@ func (s *Set) Remember(now time.Time, disk Disk, lags []Lag) {
 	defer h.mu.Unlock()
 	if h.rings == nil {
 		h.rings, h.counters = map[seriesKey]remembered{}, map[seriesKey]float64{}
+		h.ofDeleted = map[api.Measure]float64{}
 		h.readers = map[ReaderKey]*readerLines{}
 	}
 	elapsed := now.Sub(h.at).Seconds()
@@ -110,7 +114,10 @@ func (s *Set) Remember(now time.Time, disk Disk, lags []Lag) {
 		}
 		h.put(key, per)
 	}
-	total := map[api.Measure]float64{}
+	for _, name := range s.topics.forgetDeleted(s.topicExists) {
+		h.forgetTopic(name)
+	}
+	total := maps.Clone(h.ofDeleted)
 	s.topics.byTag.Range(func(name, meter any) bool {
 		t := meter.(*Topic)
 		for measure, c := range map[api.Measure]prometheus.Counter{
@@ -135,6 +142,15 @@ func (s *Set) Remember(now time.Time, disk Disk, lags []Lag) {
 	h.put(seriesKey{kind: api.ResourceCluster, measure: api.DiskTotal}, float64(max(disk.Total, 0)))
 	h.putLags(lags, max(elapsed, 0.001))
 	h.putReaders(samples)
+}
+
+func (h *history) forgetTopic(name string) {
+	for _, measure := range []api.Measure{api.ProducedBytes, api.ProducedRecords, api.ConsumedBytes, api.ConsumedRecords} {
+		key := seriesKey{kind: api.ResourceTopic, name: name, measure: measure}
+		h.ofDeleted[measure] += h.counters[key]
+		delete(h.counters, key)
+		delete(h.rings, key)
+	}
 }
 
 // putLags forgets groups that are no longer coordinated here.

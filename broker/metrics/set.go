@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"regexp"
 	"sync/atomic"
 	"time"
 
@@ -122,7 +123,8 @@ func New(version string) *Set {
 		ConstLabels: prometheus.Labels{"version": labelValue(version)},
 	})
 	info.Set(1)
-	s.registry.MustRegister(info, collectors.NewGoCollector(),
+	liveHeap := collectors.GoRuntimeMetricsRule{Matcher: regexp.MustCompile(`^/gc/heap/live:bytes$`)}
+	s.registry.MustRegister(info, collectors.NewGoCollector(collectors.WithGoCollectorRuntimeMetrics(liveHeap)),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return s
 }
