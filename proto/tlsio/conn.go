@@ -84,7 +84,7 @@ func (r *Raw) Read(b []byte) (int, error) {
 	r.rest = r.rest[n:]
 	if len(r.rest) == 0 {
 		buffers.Put(r.ahead)
-		r.ahead = nil
+		r.ahead, r.rest = nil, nil // an empty slice would keep the buffer alive
 	}
 	return n, nil
 }
