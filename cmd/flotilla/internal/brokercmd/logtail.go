@@ -18,6 +18,9 @@ const logTailBytes = 512 << 10
 
 func (t *logTail) Write(line []byte) (int, error) {
 	t.mu.Lock()
+	if t.recent == nil { // a buffer that grew with the log would look like a leak
+		t.recent = make([]byte, 0, 2*logTailBytes)
+	}
 	if len(t.recent)+len(line) > 2*logTailBytes {
 		t.recent = append(t.recent[:0], t.recent[max(0, len(t.recent)-logTailBytes):]...)
 	}
