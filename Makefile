@@ -18,8 +18,8 @@ RACE_TIMEOUT ?= 25m
 # What chaos runs, and for how long each scenario breaks things.
 SCENARIO  ?= all
 TIME      ?= 20s
-# How long soak runs operator steps and kills.
-SOAK_TIME ?= 20m
+# How long soak runs operator steps and kills, or the traffic of ARGS=-endurance.
+SOAK_TIME ?= $(if $(findstring -endurance,$(ARGS)),1h,20m)
 # How long fuzz-kafka runs.
 FUZZ_TIME ?= 10m
 # Which targets fuzz runs, and how long it runs each.

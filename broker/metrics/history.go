@@ -145,7 +145,9 @@ func (s *Set) Remember(now time.Time, disk Disk, lags []Lag) {
 }
 
 func (h *history) forgetTopic(name string) {
-	for _, measure := range []api.Measure{api.ProducedBytes, api.ProducedRecords, api.ConsumedBytes, api.ConsumedRecords} {
+	for _, measure := range []api.Measure{
+		api.ProducedBytes, api.ProducedRecords, api.ConsumedBytes, api.ConsumedRecords,
+	} {
 		key := seriesKey{kind: api.ResourceTopic, name: name, measure: measure}
 		h.ofDeleted[measure] += h.counters[key]
 		delete(h.counters, key)

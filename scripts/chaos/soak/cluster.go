@@ -26,6 +26,7 @@ const (
 type cluster struct {
 	credentials
 	binary      string
+	enduring    bool // this is the endurance run
 	procs       *procs.Cluster
 	remote      *procs.Cluster // the other end of the mirrors; nil without that workload
 	client      *client.Client // of the super user
@@ -46,13 +47,17 @@ type cluster struct {
 	addrs       map[string][]string // of each broker, by the NAME in --NAME-addr
 	undisturbed atomic.Bool         // no client error is expected
 
+	// firstViolation fails the endurance run at its end, so that the measurements are completed.
+	firstViolation atomic.Pointer[error]
+
 	ports    ports.Lease
 	stops    [brokersMax]atomic.Int64 // how often the operator has ended each broker
 	watchers sync.WaitGroup
 }
 
-func newCluster(binary string, limited bool, fail func(error)) (_ *cluster, err error) {
-	c := &cluster{binary: binary, fail: fail, members: []int{0, 1, 2}}
+func newCluster(o options, fail func(error)) (_ *cluster, err error) {
+	binary, limited := o.binary, o.noisy
+	c := &cluster{binary: binary, enduring: o.endurance, fail: fail, members: []int{0, 1, 2}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, c.close())
@@ -118,7 +123,7 @@ func newCluster(binary string, limited bool, fail func(error)) (_ *cluster, err 
 		"kinesis": kinesis, "health": c.healthAddrs, "iceberg": iceberg,
 		"rabbitmq-http": c.ports.Addrs[12*brokersMax : 13*brokersMax]}
 	c.procs, err = procs.NewCluster(procs.Config{
-		Binary: binary, Brokers: brokersMax, Expect: replicas, Kafka: true, Metrics: limited,
+		Binary: binary, Brokers: brokersMax, Expect: replicas, Kafka: true, Metrics: limited || c.enduring,
 		Extra: []string{"--offsets-partitions=3", "--compare-every=10s", "--scrub-every=20s", "--preferred-after=5s",
 			"--auto-create-topics=false", "--shutdown-timeout=2m", "--object-store=file://" + c.objectDir},
 		Wrap: func(i int, argv []string) []string {
@@ -127,6 +132,9 @@ func newCluster(binary string, limited bool, fail func(error)) (_ *cluster, err 
 			}
 			if limited {
 				argv = append(argv, fmt.Sprint("--memory-limit=", noisyMemoryLimit))
+			}
+			if c.enduring {
+				argv = enduranceCommand(argv)
 			}
 			return append(argv, "--tls-dir", c.tlsDir("broker", i+1), "--rack", rackOf(i))
 		},

@@ -7,11 +7,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -27,19 +29,31 @@ type options struct {
 	workloads []string
 	steps     []string
 	noisy     bool
+	endurance bool
 }
+
+func (o options) logDir() string { return filepath.Join(o.logs, fmt.Sprint(o.seed)) }
 
 func main() {
 	var o options
 	flag.StringVar(&o.binary, "flotilla", "bin/flotilla", "the broker binary")
-	flag.DurationVar(&o.time, "time", 20*time.Minute, "start no further step after this time")
+	flag.DurationVar(&o.time, "time", 0, "duration of the steps or the traffic; 0: 20m, or 1h with -endurance")
 	flag.Uint64Var(&o.seed, "seed", 0, "seed for the order and the targets of the steps; 0: random")
 	flag.StringVar(&o.logs, "logs", "bin/soak-logs", "directory that receives the broker logs of a failed run")
 	selection(&o.workloads, "workloads", slices.Sorted(maps.Keys(workloads)))
 	selection(&o.steps, "steps", slices.Sorted(maps.Keys(steps)))
 	flag.BoolVar(&o.noisy, "noisy", false,
 		"instead of the steps, a tenant pushes against the limits of brokers with 512 MiB; others must see no error")
+	flag.BoolVar(&o.endurance, "endurance", false,
+		"instead of the steps, clients come and go; the brokers' resources and latency must stay flat")
 	flag.Parse()
+	if o.endurance {
+		o.time = cmp.Or(o.time, enduranceTime)
+		if len(o.workloads) == len(workloads) {
+			o.workloads = steadyWorkloads
+		}
+	}
+	o.time = cmp.Or(o.time, 20*time.Minute)
 	if o.noisy && len(o.workloads) == len(workloads) {
 		o.workloads = quietWorkloads
 	}

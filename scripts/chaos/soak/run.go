@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -31,11 +30,14 @@ type soak struct {
 }
 
 func run(ctx context.Context, o options) (err error) {
+	if o.endurance && (o.noisy || o.time < enduranceTimeMin) {
+		return fmt.Errorf("-endurance needs a -time of at least %s, and excludes -noisy", enduranceTimeMin)
+	}
 	ctx, fail := context.WithCancelCause(ctx) // the first violation ends the run
 	defer fail(nil)
 	s := &soak{rng: rand.New(rand.NewPCG(o.seed, 0)), began: time.Now()}
 	s.logf("seed %d, %s of steps", o.seed, o.time)
-	if s.cluster, err = newCluster(o.binary, o.noisy, fail); err != nil {
+	if s.cluster, err = newCluster(o, fail); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
@@ -45,7 +47,7 @@ func run(ctx context.Context, o options) (err error) {
 	fail(err)
 	s.report()
 	if err = errors.Join(err, s.checkLogs()); err != nil {
-		dir := filepath.Join(o.logs, fmt.Sprint(o.seed))
+		dir := o.logDir()
 		return errors.Join(fmt.Errorf("FAILED with seed %d (broker logs: %s):\n%w", o.seed, dir, err), s.saveLogs(dir))
 	}
 	s.logf("passed")
@@ -56,14 +58,11 @@ func (s *soak) play(ctx context.Context, o options) error {
 	if err := s.bootstrap(ctx); err != nil {
 		return fmt.Errorf("bootstrap: %w", err)
 	}
-	for _, name := range o.workloads {
-		s.workloads = append(s.workloads, newWorkload(ctx, name, s.cluster, o.seed))
+	if o.endurance {
+		return errors.Join(s.endure(ctx, o), s.stop(s.members...))
 	}
-	if err := s.each(func(w *workload) error { return workloads[w.name](w.ctx, w) }); err != nil {
-		return fmt.Errorf("setup: %w", err)
-	}
-	if err := s.recovered(ctx); err != nil {
-		return fmt.Errorf("before the first step: %w", err)
+	if err := s.startWorkloads(ctx, o); err != nil {
+		return err
 	}
 	if o.noisy {
 		if err := s.makeNoise(ctx, o); err != nil {
@@ -77,6 +76,19 @@ func (s *soak) play(ctx context.Context, o options) error {
 		return err
 	}
 	return s.stop(s.members...)
+}
+
+func (s *soak) startWorkloads(ctx context.Context, o options) error {
+	for _, name := range o.workloads {
+		s.workloads = append(s.workloads, newWorkload(ctx, name, s.cluster, o.seed))
+	}
+	if err := s.each(func(w *workload) error { return workloads[w.name](w.ctx, w) }); err != nil {
+		return fmt.Errorf("setup: %w", err)
+	}
+	if err := s.recovered(ctx); err != nil {
+		return fmt.Errorf("before the first step: %w", err)
+	}
+	return nil
 }
 
 // operate runs the steps in rounds, each in a new random order. The first round starts with a cold start and ends with

@@ -33,6 +33,9 @@ func groups(ctx context.Context, w *workload) error {
 			})
 		}
 	}
+	if w.enduring { // retention deletes what the last pass would read
+		return nil
+	}
 	w.atEnd(func(ctx context.Context) error {
 		r := l.replay("last pass", inOrder, storedOnce)
 		for partition := range int32(partitions) {

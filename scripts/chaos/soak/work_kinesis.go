@@ -41,7 +41,7 @@ func kinesisStream(ctx context.Context, w *workload) error {
 	// Closed shards keep their partitions for a day, so reshards become rarer: at the squares.
 	reshards := 0
 	w.send(5*time.Second, func(n int) error {
-		if n <= reshards*reshards {
+		if w.enduring || n <= reshards*reshards {
 			return nil
 		}
 		return attempt(w.ctx, func(ctx context.Context) error {

@@ -9,9 +9,11 @@ import (
 
 func init() { register("share-group", shareGroup) }
 
+const sharersGroup = "sharers"
+
 // shareGroup has two members of a share group accept records. They release every tenth record, which must come again.
 func shareGroup(ctx context.Context, w *workload) error {
-	const topic, group = "tasks", "sharers"
+	const topic, group = "tasks", sharersGroup
 	if err := w.createTopic(ctx, topic, 2, nil); err != nil {
 		return err
 	}

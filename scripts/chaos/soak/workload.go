@@ -75,7 +75,12 @@ func (w *workload) atEnd(condition func(context.Context) error) {
 }
 
 func (w *workload) violation(format string, args ...any) {
-	w.fail(fmt.Errorf("%s: %s", w.name, fmt.Sprintf(format, args...)))
+	err := fmt.Errorf("%s: %s", w.name, fmt.Sprintf(format, args...))
+	if w.enduring {
+		w.firstViolation.CompareAndSwap(nil, new(fmt.Errorf("at %s: %w", time.Now().Format(time.TimeOnly), err)))
+		return
+	}
+	w.fail(err)
 }
 
 // send calls f with n = 0, 1, 2, ... in a new goroutine until the last step is over. The pause limits the rate.
@@ -83,7 +88,7 @@ func (w *workload) send(pause time.Duration, f func(n int) error) {
 	w.senders.Add(1)
 	w.wg.Go(func() {
 		defer w.senders.Add(-1)
-		for n := 0; measure.Pause(w.ctx, pause) == nil && !w.draining.Load(); n++ {
+		for n := 0; measure.Pause(w.ctx, w.paced(pause)) == nil && !w.draining.Load(); n++ {
 			w.note(f(n))
 		}
 	})
@@ -92,10 +97,17 @@ func (w *workload) send(pause time.Duration, f func(n int) error) {
 // loop is like send, but goes on until the workload ends.
 func (w *workload) loop(pause time.Duration, f func(n int) error) {
 	w.wg.Go(func() {
-		for n := 0; measure.Pause(w.ctx, pause) == nil; n++ {
+		for n := 0; measure.Pause(w.ctx, w.paced(pause)) == nil; n++ {
 			w.note(f(n))
 		}
 	})
+}
+
+func (w *workload) paced(pause time.Duration) time.Duration {
+	if w.enduring {
+		return pause * enduranceSlowdown
+	}
+	return pause
 }
 
 // retry calls f until it succeeds. It returns an error only if the workload has ended.

@@ -1,0 +1,144 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/flotilla-log/flotilla/client"
+)
+
+func (v visit) viaClassicGroup(ctx context.Context) error {
+	return v.joinGroup(ctx, kgo.Balancers(kgo.CooperativeStickyBalancer()))
+}
+
+func (v visit) viaConsumerGroup(ctx context.Context) error {
+	return v.joinGroup(ctx, kgo.ServerSideBalancer())
+}
+
+// joinGroup leaves committed offsets to expire. A static member stays in its group when its client closes.
+func (v visit) joinGroup(ctx context.Context, protocol kgo.Opt) error {
+	opts := []kgo.Opt{protocol, kgo.ClientID(v.id), kgo.ConsumerGroup(v.id), kgo.ConsumeTopics(lastingTopic),
+		kgo.DisableAutoCommit(), kgo.SessionTimeout(6 * time.Second), kgo.HeartbeatInterval(time.Second)}
+	if v.abandons {
+		opts = append(opts, kgo.InstanceID(v.id))
+	}
+	k, err := v.kafka(opts...)
+	if err != nil {
+		return err
+	}
+	if err := k.PollFetches(ctx).Err(); err != nil {
+		return err
+	}
+	return k.CommitUncommittedOffsets(ctx)
+}
+
+// viaShareGroup has an idempotent producer and a topic of its own. As in Kafka, a share group does not expire.
+func (v visit) viaShareGroup(ctx context.Context) error {
+	if err := v.createTopic(ctx, v.id, 1, nil); err != nil {
+		return err
+	}
+	if err := v.shareRecord(ctx); err != nil {
+		return err
+	}
+	return errors.Join(v.admin.DeleteTopic(ctx, v.id), v.admin.DeleteGroup(ctx, v.id))
+}
+
+func (v visit) shareRecord(ctx context.Context) error {
+	k, err := v.dialKafka(appUser, kgo.ClientID(v.id), kgo.ShareGroup(v.id), kgo.ConsumeTopics(v.id))
+	if err != nil {
+		return err
+	}
+	defer k.Close()
+	if err := k.ProduceSync(ctx, &kgo.Record{Topic: v.id, Value: []byte(v.id)}).FirstErr(); err != nil {
+		return err
+	}
+	fetches := k.PollFetches(ctx)
+	for _, r := range fetches.Records() {
+		r.Ack(kgo.AckAccept)
+		err = v.expect(string(r.Value))
+	}
+	return errors.Join(err, fetches.Err(), k.FlushAcks(ctx))
+}
+
+// viaTransaction leaves its transactional ID to expire, and an abandoned transaction to time out.
+func (v visit) viaTransaction(ctx context.Context) error {
+	k, err := v.kafka(kgo.ClientID(v.id), kgo.TransactionalID(v.id), kgo.TransactionTimeout(10*time.Second))
+	if err != nil {
+		return err
+	}
+	if err := k.BeginTransaction(); err != nil {
+		return err
+	}
+	err = k.ProduceSync(ctx, &kgo.Record{Topic: lastingTopic, Key: []byte(v.id), Value: []byte(v.id)}).FirstErr()
+	if err != nil || v.abandons {
+		return err
+	}
+	return k.EndTransaction(ctx, kgo.TryCommit)
+}
+
+func (v visit) viaGo(ctx context.Context) error {
+	c, err := v.dialGo(appUser, v.procs.Addrs()...)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = c.Close() }()
+	q := c.Queue(lastingQueue)
+	if err := q.Send(ctx, &client.Record{Key: []byte(v.id), Value: []byte(v.id)}); err != nil {
+		return err
+	}
+	messages, err := q.Receive(ctx, 10, visitEvery)
+	if v.abandons { // a later visit gets the messages
+		return err
+	}
+	for _, m := range messages {
+		err = errors.Join(err, m.Accept(ctx))
+	}
+	return err
+}
+
+// viaACLs writes enough to the metadata log for an hour to cover several truncations.
+func (v visit) viaACLs(ctx context.Context) error {
+	for i := range 2 {
+		acl := appACL("topic", fmt.Sprint(v.id, "-", i), "read")
+		if err := v.admin.CreateACLs(ctx, acl); err != nil {
+			return err
+		}
+		if _, err := v.admin.DeleteACLs(ctx, acl); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// viaPulsar abandons a non-durable subscription, or deletes a durable one.
+func (v visit) viaPulsar(context.Context) error {
+	const topic, unsubscribe = "persistent://public/default/" + lastingPulsar, 12
+	durable := 1
+	if v.abandons {
+		durable = 0
+	}
+	c := v.dialPulsarLeader(topic)
+	defer c.close()
+	c.send(pulsarSubscribe, protoFields{1: topic, 2: v.id, 3: pulsarExclusive, 4: 0, 5: 0, 6: v.id, 8: durable}, "")
+	c.await(pulsarSuccess)
+	c.send(pulsarProducer, protoFields{1: topic, 2: 0, 3: 1, 4: v.id}, "")
+	c.await(pulsarProducerSuccess)
+	metadata := protoFields{1: v.id, 2: 0, 3: int(time.Now().UnixMilli())}
+	c.send(pulsarSend, protoFields{1: 0, 2: 0}, sized(metadata.encode())+v.id)
+	c.await(pulsarReceipt)
+	c.send(pulsarFlow, protoFields{1: 0, 2: 1}, "")
+	c.await(pulsarMessage)
+	if c.err != nil {
+		return c.err
+	}
+	body := c.payload()
+	if !v.abandons {
+		c.send(unsubscribe, protoFields{1: 0, 2: 2}, "")
+		c.await(pulsarSuccess)
+	}
+	return errors.Join(c.err, v.expect(body))
+}
