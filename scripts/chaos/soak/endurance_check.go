@@ -29,8 +29,8 @@ func within(absolute, relative float64) *trend.Tolerance {
 }
 
 var (
-	// An idle broker keeps its tail cache, an hour of history, and the IDs of idempotent producers.
-	liveHeap = &quantity{name: "live heap, MiB", flat: within(2, 0), returns: within(6, 0)}
+	// The histories of departed clients and the IDs of idempotent producers outlast the run. So does the tail cache.
+	liveHeap = &quantity{name: "live heap, MiB", flat: within(3, 0), returns: within(6, 0)}
 	// Clients that reconnect, and the controller, take their goroutines and descriptors to another broker.
 	goroutines  = &quantity{name: "goroutines", flat: within(20, 0.15), returns: within(25, 0)}
 	descriptors = &quantity{name: "descriptors", flat: within(15, 0.1), returns: within(15, 0)}
