@@ -22,8 +22,12 @@ const (
 // checkpoint for each would make every replica encode and write many times what clients send. A segment without one is
 // removed together with the next that has one.
 //
+// Only a group without records omits any. An omitted checkpoint cannot be made later, so on a partition that becomes
+// idle, deleted and archived records would stay on disk, and the last segments would not be compacted.
+//
 // state.mu guards the fields that are not atomic.
 type boundarySpacing struct {
+	enabled      bool          // Config.OnlyMachine
 	omitted      raftlog.Index // the newest end of a segment that got no checkpoint
 	savedAt      time.Time     // when one last got a checkpoint
 	appliedBytes int64         // since then
@@ -31,7 +35,7 @@ type boundarySpacing struct {
 }
 
 func (s *boundarySpacing) due(end raftlog.Index, stateBytes int64) bool {
-	if stateBytes < spacedStateBytes || uint64(end) <= s.requiredUpTo.Load() {
+	if !s.enabled || stateBytes < spacedStateBytes || uint64(end) <= s.requiredUpTo.Load() {
 		return true
 	}
 	return s.appliedBytes >= min(spacingFactor*stateBytes, spacingBytesMax) || time.Since(s.savedAt) >= spacingTimeMax

@@ -18,8 +18,21 @@ type logEndingAt uint64
 
 func (l logEndingAt) LastIndex() (uint64, error) { return uint64(l), nil }
 
-// Each entry fills a segment, and has a little more than a quarter of the state's size.
 func TestLargeStateIsNotSavedForEachSmallSegment(t *testing.T) {
+	checkSavedEnds(t, true, []raftlog.Index{1, 17, 33, 36, 40})
+}
+
+// Retention, eviction and compaction may have to stop at any segment.
+func TestEachSegmentWithRecordsGetsACheckpoint(t *testing.T) {
+	var all []raftlog.Index
+	for i := range raftlog.Index(49) {
+		all = append(all, i+1)
+	}
+	checkSavedEnds(t, false, all)
+}
+
+// Each entry fills a segment, and has a little more than a quarter of the state's size.
+func checkSavedEnds(t *testing.T, spaced bool, want []raftlog.Index) {
 	synctest.Test(t, func(t *testing.T) {
 		var ends boundaries
 		for i := range raftlog.Index(50) {
@@ -29,6 +42,7 @@ func TestLargeStateIsNotSavedForEachSmallSegment(t *testing.T) {
 		f := &fsm{
 			state: &state{host: &wordMachine{words: []string{strings.Repeat("w", 400_000)}}}, log: ends,
 			checkpointBytes: 1 << 30, applied: func(applySummary) {}, failed: func(err error) { t.Error(err) },
+			spacing: boundarySpacing{enabled: spaced},
 			save: func(cp raftlog.Checkpoint) {
 				saved = append(saved, cp.Index)
 				if cp.NextOffset != record.Offset(cp.Index) {
@@ -47,7 +61,7 @@ func TestLargeStateIsNotSavedForEachSmallSegment(t *testing.T) {
 			record.Stamp(batch, record.Offset(i), 1)
 			f.ApplyBatch([]*raft.Log{entry(i+1, batch)})
 		}
-		if want := []raftlog.Index{1, 17, 33, 36, 40}; !slices.Equal(saved, want) {
+		if !slices.Equal(saved, want) {
 			t.Errorf("checkpoints at %v, want %v", saved, want)
 		}
 	})

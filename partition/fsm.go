@@ -111,8 +111,8 @@ func (f *fsm) checkpointInterval() int64 {
 }
 
 // saveBoundaries hands over a checkpoint for each segment that ends before entry next: nothing between the last applied
-// entry and next changes the state, so the state as it is now is the state at that end. A large state
-// omits some; see boundarySpacing.
+// entry and next changes the state, so the state as it is now is the state at that end. A group without records
+// may omit some; see boundarySpacing.
 func (f *fsm) saveBoundaries(next raftlog.Index) error {
 	for {
 		b, ok := f.log.Boundary(max(f.lastCheckpoint, f.spacing.omitted))

@@ -151,6 +151,7 @@ func (r *Replica) openRaft() (err error) {
 	r.fsm = &fsm{
 		state: r.state, log: r.log, checkpointBytes: r.cfg.Limits.CheckpointBytes,
 		save: r.keeper.save, applied: r.applied, restored: r.restored, failed: r.fail, contain: r.cfg.Contain,
+		spacing: boundarySpacing{enabled: r.cfg.OnlyMachine},
 	}
 	if err := r.bootstrap(); err != nil {
 		return err
