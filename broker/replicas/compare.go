@@ -55,8 +55,8 @@ type digestReply struct {
 // digest takes one digest at a time. A digest holds up to three encoded copies of a partition's state, which no budget
 // counts, and all leaders can ask at once.
 func (m *Manager) digest(r *partition.Replica) partition.Digest {
-	m.digesting.Lock()
-	defer m.digesting.Unlock()
+	end := m.digesting.begin()
+	defer end()
 	return r.Digest()
 }
 

@@ -77,7 +77,7 @@ type Manager struct {
 	extended *metadata.State              // whose retention extensions the replicas know; only run's
 	compared *metadata.State              // by the last pass on current metadata; only run's
 
-	digesting sync.Mutex // is taken before the lock of a partition's state
+	digesting digestTurns
 }
 
 // campaignsAtOnce is how many of this broker's replicas stand for election at a time. An election mostly waits for
