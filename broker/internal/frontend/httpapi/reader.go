@@ -27,6 +27,8 @@ type reader struct {
 	isolation record.Isolation
 	shown     encoding
 	left      int64 // records until the limit
+	// earliest has the partitions that begin at their first record, with its offset when the reader began.
+	earliest map[int32]record.Offset
 }
 
 // errEnough ends a read early.
@@ -95,7 +97,32 @@ func (r *reader) begin(t api.TopicMetadata) error {
 			})
 		}
 	}
-	return g.Wait()
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	r.earliest = map[int32]record.Offset{}
+	for _, p := range r.cursor.positions {
+		if _, resumes := committed[p.partition]; !resumes && exact < 0 && start.Kind == api.PositionEarliest {
+			r.earliest[p.partition] = p.offset
+		}
+	}
+	return nil
+}
+
+// followStart moves the partitions whose first record was deleted before it could be read, and reports whether there
+// were any. The client has named no offset there, so it has missed nothing.
+func (r *reader) followStart(results []api.FetchResult) (moved bool) {
+	for _, read := range results {
+		p := r.positionOf(read.Partition)
+		first, ok := r.earliest[p.partition]
+		e, failed := errors.AsType[*api.Error](read.Err)
+		if ok && failed && p.offset == first && e.Code == api.CodeOffsetOutOfRange && e.LogStart > first {
+			p.offset = e.LogStart
+			delete(r.earliest, p.partition)
+			moved = true
+		}
+	}
+	return moved
 }
 
 // start reads the parameters offset and time. exact is -1 unless they name an offset.
@@ -203,6 +230,10 @@ func (r *reader) fetch(ctx context.Context, wait time.Duration) ([]api.FetchResu
 	results, err := anywhere.Fetch(ctx, r.broker, req)
 	if err != nil {
 		return nil, err
+	}
+	moved := r.followStart(results)
+	if moved {
+		return r.fetch(ctx, wait)
 	}
 	progress := false
 	for _, read := range results {

@@ -1,0 +1,42 @@
+package httpapi
+
+import (
+	"context"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+)
+
+// trimming has a log that begins at offset 3 when that is asked for, and at 7 when it is read.
+type trimming struct{ api.Broker }
+
+func (trimming) Metadata([]string) api.Metadata {
+	return api.Metadata{Topics: []api.TopicMetadata{{Partitions: make([]api.PartitionMetadata, 1)}}}
+}
+
+func (trimming) ListOffsetAnywhere(context.Context, api.TopicPartition, api.Position) (api.ListedOffset, error) {
+	return api.ListedOffset{Offset: 3}, nil
+}
+
+func (trimming) Fetch(_ context.Context, req api.FetchRequest) ([]api.FetchResult, error) {
+	if req.Partitions[0].Offset < 7 {
+		return []api.FetchResult{{Err: &api.Error{Code: api.CodeOffsetOutOfRange, LogStart: 7}}}, nil
+	}
+	return make([]api.FetchResult, 1), nil
+}
+
+func TestRetentionPassesTheFirstRead(t *testing.T) {
+	for query, follows := range map[string]bool{"": true, "offset=earliest": true, "offset=3": false} {
+		in := httptest.NewRequest("GET", "/?"+query, nil)
+		q := &request{Request: in, query: in.URL.Query(), ctx: t.Context(), broker: trimming{}}
+		r, err := q.newReader(1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = r.fetch(t.Context(), 0)
+		if offset := r.positionOf(0).offset; (err == nil) != follows || (offset == 7) != follows {
+			t.Errorf("%q: offset %d, error %v", query, offset, err)
+		}
+	}
+}
