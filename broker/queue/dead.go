@@ -239,6 +239,7 @@ func (t *term) putOff(l letter, err error) {
 	if errors.Is(err, ErrUnfit) {
 		t.unfit[l] = time.Now()
 	} else {
+		maps.DeleteFunc(t.refused, func(_ string, at time.Time) bool { return time.Since(at) >= buryAgain })
 		t.refused[l.group] = time.Now()
 	}
 }
