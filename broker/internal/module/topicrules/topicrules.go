@@ -93,10 +93,10 @@ type ClusterSetting struct {
 var ClusterSettings = []ClusterSetting{
 	{Key: account.ConnectSetting, Type: api.ConfigBool, Since: feature.HostPermissions,
 		Doc: "Whether an AMQP, STOMP or OpenWire client needs a permission or an ACL in a virtual host to connect to it. " +
-			"The default is false in a cluster that began below feature level 10. Flotilla-specific."},
+			"The default is false in a cluster that is older than this setting. Flotilla-specific."},
 	{Key: mqtt.BridgeSetting, Type: api.ConfigBool, Since: feature.MQTTCrossings,
 		Doc: "Whether MQTT messages are also routed through the exchange amq.topic, and its messages also reach MQTT " +
-			"subscribers. The default is false in a cluster that began below feature level 10. Flotilla-specific."},
+			"subscribers. The default is false in a cluster that is older than this setting. Flotilla-specific."},
 	{Key: mqtt.MaxSubscriptionsSetting, Type: api.ConfigInt, Least: 1, Most: 100_000, Since: feature.MQTTOrder,
 		Doc: "Maximum number of subscriptions of one MQTT session. Flotilla-specific."},
 	{Key: mqtt.SessionExpirySetting, Type: api.ConfigLong, Least: 1000, Most: math.MaxInt64 / int64(time.Millisecond),
