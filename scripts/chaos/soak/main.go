@@ -7,7 +7,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -37,7 +36,7 @@ func (o options) logDir() string { return filepath.Join(o.logs, fmt.Sprint(o.see
 func main() {
 	var o options
 	flag.StringVar(&o.binary, "flotilla", "bin/flotilla", "the broker binary")
-	flag.DurationVar(&o.time, "time", 0, "duration of the steps or the traffic; 0: 20m, or 1h with -endurance")
+	flag.DurationVar(&o.time, "time", 20*time.Minute, "duration of the steps or the traffic; 1h with -endurance")
 	flag.Uint64Var(&o.seed, "seed", 0, "seed for the order and the targets of the steps; 0: random")
 	flag.StringVar(&o.logs, "logs", "bin/soak-logs", "directory that receives the broker logs of a failed run")
 	selection(&o.workloads, "workloads", slices.Sorted(maps.Keys(workloads)))
@@ -48,12 +47,13 @@ func main() {
 		"instead of the steps, clients come and go; the brokers' resources and latency must stay flat")
 	flag.Parse()
 	if o.endurance {
-		o.time = cmp.Or(o.time, enduranceTime)
+		if !isSet("time") {
+			o.time = enduranceTime
+		}
 		if len(o.workloads) == len(workloads) {
 			o.workloads = steadyWorkloads
 		}
 	}
-	o.time = cmp.Or(o.time, 20*time.Minute)
 	if o.noisy && len(o.workloads) == len(workloads) {
 		o.workloads = quietWorkloads
 	}
@@ -61,6 +61,11 @@ func main() {
 		o.seed = uint64(rand.Uint32()) + 1
 	}
 	procs.Main("soak", func(ctx context.Context) error { return run(ctx, o) })
+}
+
+func isSet(name string) (set bool) {
+	flag.Visit(func(f *flag.Flag) { set = set || f.Name == name })
+	return set
 }
 
 // selection defines a flag that selects some of the known names. The default is all of them.
