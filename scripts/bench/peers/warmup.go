@@ -102,6 +102,9 @@ func (w warmUp) evidence(measured *report) string {
 			rates++
 		}
 	}
+	if rates == 0 && w.took > 0 {
+		return b.String() // only latencies were measured
+	}
 	if rates == 0 {
 		return "\nKafka was not warmed up.\n"
 	}
