@@ -142,7 +142,8 @@ type Config struct {
 	Rack string
 	// NoFollowerReads makes this broker serve all consumers of the partitions that it leads, whatever their rack.
 	NoFollowerReads bool
-	// NoAdaptiveBatching keeps the broker from asking busy producers for larger batches while it is short of CPU.
+	// NoAdaptiveBatching keeps the broker from asking busy producers for larger batches while it is short of CPU,
+	// and from throttling its busiest tenants then.
 	NoAdaptiveBatching bool
 	// Version is the program's version, shown in the cluster's status.
 	Version string

@@ -16,8 +16,10 @@ func (b *Broker) openTenantLimits(context.Context) error {
 	b.tenantAPI = b.tenantLimits.Admin(engine)
 	b.metrics.LookAtTenants(b.tenantLimits.Metrics)
 	b.metrics.LookAtProcessorShares(b.tenantLimits.ThrottledTimes)
-	if b.guarded() {
+	if b.guarded() && !b.cfg.NoAdaptiveBatching {
 		b.runWhenReady("processor shares", b.tenantLimits.ShareProcessors)
+	}
+	if b.guarded() {
 		b.runWhenReady("tenant usage", b.tenantLimits.Run)
 	}
 	return nil
