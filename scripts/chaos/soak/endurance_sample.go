@@ -36,8 +36,7 @@ type sampler struct {
 }
 
 func newSampler(c *cluster, dir string) (_ *sampler, err error) {
-	s := &sampler{cluster: c, dir: dir, began: time.Now(),
-		web: &http.Client{Transport: &http.Transport{TLSClientConfig: c.mutualTLS.Clone(), DisableCompression: true}}}
+	s := &sampler{cluster: c, dir: dir, began: time.Now(), web: c.metricsClient()}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
@@ -97,24 +96,10 @@ func (s *sampler) readCluster(ctx context.Context, got sample) error {
 }
 
 func (s *sampler) readProcess(ctx context.Context, i int, prefix string, got sample) error {
-	var body []byte
-	for _, page := range []struct{ path, suffix string }{
-		{"/debug/pprof/goroutine?debug=1", ".goroutines"},
-		{"/debug/pprof/heap?gc=1", ".heap"},
-		{"/debug/pprof/heap?gc=1", ".heap"}, // a sync.Pool keeps its contents for one collection
-		{"/metrics", ".metrics"},
-	} {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+s.procs.MetricsAddr(i)+page.path, nil)
-		if err != nil {
-			return err
-		}
-		body, err = responseBody(s.web, req)
-		if err != nil {
-			return err
-		}
-		if err := os.WriteFile(prefix+page.suffix, body, 0o600); err != nil {
-			return err
-		}
+	// A sync.Pool keeps its contents for one collection, so there are two.
+	body, err := s.savePages(ctx, s.web, i, prefix, goroutinePage, collectedHeapPage, collectedHeapPage, metricsPage)
+	if err != nil {
+		return err
 	}
 	return s.readMetrics(i, parseScrape(string(body)), got)
 }

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"time"
@@ -59,7 +61,7 @@ func (s *soak) makeNoise(ctx context.Context, o options) error {
 	if err := errors.Join(n.pushState(), n.pushPartitions(), n.pushWeb(), n.pushReaders()); err != nil {
 		return err
 	}
-	err := s.watchMemory(ctx, o.time)
+	err := s.watchMemory(ctx, o)
 	if err == nil {
 		err = s.recovered(ctx)
 	}
@@ -89,10 +91,10 @@ func (s *soak) reportLimits() error {
 	})
 }
 
-func (s *soak) watchMemory(ctx context.Context, duration time.Duration) error {
+func (s *soak) watchMemory(ctx context.Context, o options) error {
 	var peaks [replicas]int64
 	defer func() { s.logf("peak resident memory of the brokers, in MiB: %v", peaks) }()
-	for end := time.Now().Add(duration); time.Now().Before(end); {
+	for end := time.Now().Add(o.time); time.Now().Before(end); {
 		for _, i := range s.members {
 			usage, err := s.procs.Usage(i)
 			if err != nil {
@@ -100,7 +102,8 @@ func (s *soak) watchMemory(ctx context.Context, duration time.Duration) error {
 			}
 			peaks[i] = max(peaks[i], usage.RSS>>20)
 			if usage.RSS > noisyMemoryLimit {
-				return fmt.Errorf("broker %d exceeds its memory limit", i+1)
+				return errors.Join(fmt.Errorf("broker %d exceeds its memory limit with %d MiB", i+1, peaks[i]),
+					s.saveProfiles(ctx, i, o.logDir()))
 			}
 		}
 		if err := measure.Pause(ctx, retryPause); err != nil {
@@ -108,6 +111,19 @@ func (s *soak) watchMemory(ctx context.Context, duration time.Duration) error {
 		}
 	}
 	return nil
+}
+
+// saveProfiles forces no collection, so the heap profile still shows what was in use at the last one.
+func (s *soak) saveProfiles(ctx context.Context, i int, dir string) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	web := s.metricsClient()
+	defer web.CloseIdleConnections()
+	return eventually(ctx, func(ctx context.Context) error {
+		_, err := s.savePages(ctx, web, i, filepath.Join(dir, brokerName(i)), heapPage, metricsPage, goroutinePage)
+		return err
+	})
 }
 
 // createTenantWithTopic creates a tenant without limits, and returns its key.

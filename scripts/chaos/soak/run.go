@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -48,7 +50,8 @@ func run(ctx context.Context, o options) (err error) {
 	s.report()
 	if err = errors.Join(err, s.checkLogs()); err != nil {
 		dir := o.logDir()
-		return errors.Join(fmt.Errorf("FAILED with seed %d (broker logs: %s):\n%w", o.seed, dir, err), s.saveLogs(dir))
+		err = errors.Join(fmt.Errorf("FAILED with seed %d (broker logs: %s):\n%w", o.seed, dir, err), s.saveLogs(dir))
+		return errors.Join(err, os.WriteFile(filepath.Join(dir, "failure.txt"), fmt.Appendln(nil, err), 0o600))
 	}
 	s.logf("passed")
 	return nil
