@@ -317,7 +317,8 @@ func TestMetricsDocumented(t *testing.T) {
 		// There are no readers either. The tests in e2e/readers check their gauges.
 		ofReaders := strings.HasPrefix(name[1], "flotilla_reader_backlog_")
 		ofTables := strings.HasPrefix(name[1], "flotilla_table_") // The tests in e2e/tables check these.
-		if !ofGroups && !ofReaders && !ofTables && !served[name[1]] {
+		needsMemoryLimit := name[1] == "flotilla_memory_pressure_level"
+		if !ofGroups && !ofReaders && !ofTables && !needsMemoryLimit && !served[name[1]] {
 			t.Errorf("%s is documented and not served", name[1])
 		}
 	}
