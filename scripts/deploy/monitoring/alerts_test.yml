@@ -50,7 +50,7 @@ tests:
           - exp_labels: {severity: warning, job: f, consumergroup: billing, topic: orders}
             exp_annotations:
               summary: "group billing is 15m 0s behind in topic orders"
-              runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillagroupbehind
+              runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillagroupbehind
   - interval: 1m
     name: a quorum is lost for longer than a restart takes
     input_series:
@@ -63,7 +63,7 @@ tests:
           - exp_labels: {severity: critical, job: f, of: metadata}
             exp_annotations:
               summary: "the quorum of the metadata is lost: start the missing brokers, or recover the cluster"
-              runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillaquorumlost
+              runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillaquorumlost
   - interval: 1h
     name: the background check does not get through
     input_series:

@@ -49,7 +49,7 @@ func TestAlertsLinkToAdvice(t *testing.T) {
 	if len(alerts) == 0 || len(alerts) != len(links) {
 		t.Fatalf("%d alerts have %d links", len(alerts), len(links))
 	}
-	advice := strings.Count(text(t, "../../../docs/operations.md"), "\n### Flotilla")
+	advice := strings.Count(text(t, "../../../docs/operating/alerts.md"), "\n### Flotilla")
 	for i, l := range links {
 		heading := "\n### " + alerts[i][1] + "\n"
 		if l[2] != strings.ToLower(alerts[i][1]) || !strings.Contains(text(t, filepath.Join("../../..", l[1])), heading) {

@@ -1,4 +1,4 @@
-# Alerts for Flotilla. docs/operating/monitoring.md says how to use them, and docs/operations.md what to do about each.
+# Alerts for Flotilla. In docs/operating, monitoring.md says how to use them, and alerts.md what to do about each.
 groups:
   - name: flotilla
     rules:
@@ -8,87 +8,87 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} partitions are offline (no leader)"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillapartitionsoffline
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillapartitionsoffline
       - alert: FlotillaNoController
         expr: max by (job) (flotilla_controller_known) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "the cluster has no controller: topics and assignments cannot change"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillanocontroller
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillanocontroller
       - alert: FlotillaQuorumLost
         expr: max by (job, of) (flotilla_cluster_lost_quorums) > 0
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "the quorum of the {{ $labels.of }} is lost: start the missing brokers, or recover the cluster"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillaquorumlost
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillaquorumlost
       - alert: FlotillaBrokerAway
         expr: max by (job) (flotilla_cluster_brokers{state="away"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} brokers are unreachable"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillabrokeraway
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillabrokeraway
       - alert: FlotillaUnderReplicated
         expr: sum by (job) (flotilla_under_replicated_partitions) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} partitions are under-replicated: another failure may take them offline"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillaunderreplicated
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillaunderreplicated
       - alert: FlotillaDiskFilling
         expr: flotilla_disk_full == 1 or flotilla_disk_free_bytes < 4 * flotilla_disk_reserve_bytes
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "the disk of {{ $labels.instance }} is almost full: producers are refused, or soon will be"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotilladiskfilling
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotilladiskfilling
       - alert: FlotillaDiskDamage
         expr: flotilla_damaged_replicas > 0 or sum without (found_by) (increase(flotilla_damage_detected_total[1h])) > 0
         labels: {severity: warning}
         annotations:
           summary: "the disk of {{ $labels.instance }} returned corrupt data"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotilladiskdamage
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotilladiskdamage
       - alert: FlotillaReplicasDiffer
         expr: increase(flotilla_divergence_alarms_total[1h]) > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} detected replica divergence"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillareplicasdiffer
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillareplicasdiffer
       - alert: FlotillaPanicRecovered
         expr: increase(flotilla_recovered_panics_total[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} recovered from a panic in task {{ $labels.task }}"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillapanicrecovered
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillapanicrecovered
       - alert: FlotillaTaskSuspended
         expr: flotilla_suspended_tasks > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has suspended {{ $value }} compaction, retention or scrub tasks"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillatasksuspended
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillatasksuspended
       - alert: FlotillaDiskSlow
         expr: histogram_quantile(0.99, rate(flotilla_log_sync_duration_seconds_bucket[5m])) > 0.5
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "p99 disk sync latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotilladiskslow
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotilladiskslow
       - alert: FlotillaCheckLate
         expr: time() - (flotilla_scrub_last_completed_timestamp_seconds > 0) > 7 * 86400
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has not completed a scrub for a week"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillachecklate
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillachecklate
       - alert: FlotillaGroupBehind
         expr: max by (job, consumergroup, topic) (flotilla_consumergroup_lag_seconds) > 600
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "group {{ $labels.consumergroup }} is {{ $value | humanizeDuration }} behind in topic {{ $labels.topic }}"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillagroupbehind
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillagroupbehind
       - alert: FlotillaBacklogOld
         # A table's backlog waits for the next commit, and on a mirror for the promotion.
         expr: >-
@@ -102,7 +102,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.kind }} {{ $labels.reader }} of topic {{ $labels.topic }} has a message that is {{ $value | humanizeDuration }} old"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillabacklogold
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillabacklogold
       - alert: FlotillaBacklogGrowing
         expr: >-
           max by (job, topic, kind, reader) (flotilla_reader_backlog_messages{kind!~"dead-letter-queue|iceberg-table"})
@@ -111,70 +111,70 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the backlog of {{ $labels.kind }} {{ $labels.reader }} of topic {{ $labels.topic }} has grown to {{ $value }} messages"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillabackloggrowing
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillabackloggrowing
       - alert: FlotillaDeadLetters
         expr: max by (job, topic) (flotilla_reader_backlog_messages{kind="dead-letter-queue"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "dead-letter queue {{ $labels.topic }} holds {{ $value }} messages"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotilladeadletters
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotilladeadletters
       - alert: FlotillaUploadBacklog
         expr: flotilla_tiered_backlog_bytes > 4 * 2^30 or (flotilla_tiered_backlog_bytes > 0 and flotilla_object_store_failing == 1)
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B waiting for upload"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillauploadbacklog
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillauploadbacklog
       - alert: FlotillaObjectStoreFailing
         expr: flotilla_object_store_failing == 1 unless flotilla_object_store_fenced == 1
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot use the object store"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillaobjectstorefailing
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillaobjectstorefailing
       - alert: FlotillaObjectStoreFenced
         expr: flotilla_object_store_fenced == 1
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} does not own its object store"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillaobjectstorefenced
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillaobjectstorefenced
       - alert: FlotillaBackupTooOld
         expr: time() - max by (job) (flotilla_backup_last_timestamp_seconds) > 2 * max by (job) (flotilla_backup_interval_seconds > 0)
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "the last backup of {{ $labels.job }} is older than two backup intervals"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillabackuptooold
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillabackuptooold
       - alert: FlotillaMirrorLagging
         expr: max by (job, mirror) (flotilla_mirror_lag_seconds) > 60
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind its source"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillamirrorlagging
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillamirrorlagging
       - alert: FlotillaMirrorStopped
         expr: sum by (job, mirror, reason) (flotilla_mirror_stopped_partitions) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "mirror {{ $labels.mirror }} has stopped at {{ $labels.reason }}"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillamirrorstopped
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillamirrorstopped
       - alert: FlotillaMirrorSyncFailing
         expr: max by (job, mirror) (flotilla_mirror_sync_failing) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "mirror {{ $labels.mirror }} cannot copy new topics, settings or group offsets"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillamirrorsyncfailing
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillamirrorsyncfailing
       - alert: FlotillaTableStopped
         expr: max by (job, topic) (flotilla_table_state{state="stopped"}) == 1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "the table of topic {{ $labels.topic }} has stopped"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillatablestopped
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillatablestopped
       - alert: FlotillaTableBehind
         # The lag is absent while a partition has no leader. Without a committer, only the backlog's size is reported.
         expr: >-
@@ -190,7 +190,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the table of topic {{ $labels.topic }} does not commit, and retention waits for it"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillatablebehind
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillatablebehind
       - alert: FlotillaTableBacklogLarge
         expr: >-
           sum by (job, instance) (flotilla_table_backlog_bytes > 0)
@@ -199,7 +199,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} keeps {{ $value | humanize1024 }}B for tables, over a quarter of its free space"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillatablebackloglarge
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillatablebackloglarge
       # These two avoid increase(), because a table's counters move between brokers and keep their values.
       - alert: FlotillaTableErrorRows
         expr: >-
@@ -208,7 +208,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the table of topic {{ $labels.topic }} got {{ $value }} error rows in the last hour"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillatableerrorrows
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillatableerrorrows
       - alert: FlotillaTableMissedOffsets
         expr: >-
           max by (job, topic) (flotilla_table_missed_offsets_total)
@@ -216,17 +216,17 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the table of topic {{ $labels.topic }} missed {{ $value }} offsets in the last hour"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillatablemissedoffsets
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillatablemissedoffsets
       - alert: FlotillaTableUpsertUncertain
         expr: max by (job, topic) (flotilla_table_upsert_uncertain) == 1
         labels: {severity: warning}
         annotations:
           summary: "the table of topic {{ $labels.topic }} may have rows that are not the latest of their keys"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillatableupsertuncertain
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillatableupsertuncertain
       - alert: FlotillaMQTTBudgetFilling
         expr: max by (job, tenant, budget) (flotilla_mqtt_budget_used_ratio or flotilla_tenant_mqtt_budget_used_ratio) > 0.8
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "the MQTT budget '{{ $labels.budget }}' of {{ $labels.job }} is {{ $value | humanizePercentage }} full"
-          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operations.md#flotillamqttbudgetfilling
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillamqttbudgetfilling
