@@ -149,7 +149,7 @@ func (tb *table) read(files []format.DataFile) (rows []row) {
 
 // listedReasons matches the texts in the first column of the manual's tables, where "..." stands for any text.
 var listedReasons = sync.OnceValues(func() (*regexp.Regexp, error) {
-	page, err := os.ReadFile("../../../../docs/reference/iceberg-types.md")
+	page, err := os.ReadFile("../../../../docs/reference/iceberg.md")
 	if err != nil {
 		return nil, err
 	}
