@@ -15,7 +15,7 @@ import (
 // Client is a connection to a cluster, shared by any number of producers, consumers and goroutines. Close those first,
 // then the client.
 //
-// It owns one goroutine, which keeps the metadata fresh and ends in Close.
+// It owns one goroutine that keeps the metadata fresh, and one that watches each connection. They end in Close.
 type Client struct {
 	cfg   config
 	seeds []string

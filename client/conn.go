@@ -1,10 +1,12 @@
 package client
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -20,7 +22,7 @@ import (
 const maxMessageBytes = 128 << 20
 
 // defaultDialOptions: connections come back fast after a broker's restart, and a dead peer is noticed in half a minute
-// at most.
+// at most, also on an idle connection. Calls that wait notice it sooner: see liveness.go.
 func defaultDialOptions() []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
@@ -52,6 +54,7 @@ type conn struct {
 	cluster pb.ClusterClient
 
 	security pb.SecurityClient
+	activity *activity
 }
 
 // doubtFor is how long a broker that did not answer is asked after the others.
@@ -68,6 +71,10 @@ type pool struct {
 	// quiet says which brokers want nothing for a while.
 	quiet quiet
 
+	ctx    context.Context // ends at close
+	cancel context.CancelFunc
+	wg     sync.WaitGroup // the watchers of the connections, and their health checks
+
 	mu     sync.Mutex
 	conns  map[string]*conn     // by address; more of the same one have a number behind it
 	works  map[string]int       // by the same key: the streams of workers
@@ -78,6 +85,7 @@ type pool struct {
 func newPool(opts []grpc.DialOption) *pool {
 	p := &pool{conns: make(map[string]*conn), works: make(map[string]int), doubts: make(map[string]time.Time)}
 	p.opts = append(opts, grpc.WithChainUnaryInterceptor(p.quiet.call))
+	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p
 }
 
@@ -134,22 +142,35 @@ func (p *pool) connection(key, addr string) (*conn, error) {
 	if c := p.conns[key]; c != nil {
 		return c, nil
 	}
+	c, err := p.dial(addr)
+	if err != nil {
+		return nil, err
+	}
+	p.conns[key] = c
+	p.wg.Go(func() { p.watch(key, c) })
+	return c, nil
+}
+
+// dial returns a connection that is not in the pool. It does not wait for anything.
+func (p *pool) dial(addr string) (*conn, error) {
+	a := &activity{addr: addr}
+	opts := append(slices.Clip(p.opts), grpc.WithChainUnaryInterceptor(a.unary), grpc.WithChainStreamInterceptor(a.stream))
 	// passthrough: the address goes to the dialer as it is; the system's resolver handles names and several addresses.
-	cc, err := grpc.NewClient("passthrough:///"+addr, p.opts...)
+	cc, err := grpc.NewClient("passthrough:///"+addr, opts...)
 	if err != nil {
 		return nil, &Error{Op: "connect to " + addr, Code: CodeInvalidRequest, Message: err.Error(),
 			Partition: -1, cause: err}
 	}
-	c := &conn{
+	return &conn{
 		addr: addr, cc: cc, log: pb.NewLogClient(cc), groups: pb.NewGroupsClient(cc), txns: pb.NewTransactionsClient(cc),
 		queues: pb.NewQueuesClient(cc), admin: pb.NewAdminClient(cc), cluster: pb.NewClusterClient(cc),
-		security: pb.NewSecurityClient(cc),
-	}
-	p.conns[key] = c
-	return c, nil
+		security: pb.NewSecurityClient(cc), activity: a,
+	}, nil
 }
 
 func (p *pool) close() error {
+	p.cancel()
+	defer p.wg.Wait()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.closed = true

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"google.golang.org/grpc"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -54,7 +55,9 @@ type Broker struct {
 	server *grpc.Server // nil while it is killed
 	door   *bufconn.Listener
 
-	lookups atomic.Int32
+	lookups, dials      atomic.Int32
+	frozen, unavailable atomic.Bool
+	delay               atomic.Int64
 }
 
 type tp struct {
@@ -100,7 +103,9 @@ func Start(t testing.TB, n int) *Cluster {
 }
 
 func (b *Broker) serve() {
-	s, l := grpc.NewServer(grpc.MaxRecvMsgSize(64<<20)), bufconn.Listen(64<<10)
+	s := grpc.NewServer(grpc.MaxRecvMsgSize(64<<20), grpc.UnaryInterceptor(b.unary), grpc.StreamInterceptor(b.stream))
+	l := bufconn.Listen(64 << 10)
+	healthpb.RegisterHealthServer(s, healthpb.UnimplementedHealthServer{})
 	pb.RegisterLogServer(s, &logServer{b: b})
 	pb.RegisterClusterServer(s, &clusterServer{b: b})
 	pb.RegisterGroupsServer(s, &groupsServer{b: b})
@@ -136,18 +141,24 @@ func (c *Cluster) Restart(i int) { c.brokers[i].serve() }
 
 // Dial connects to the broker at one of Addrs; it is for grpc.WithContextDialer.
 func (c *Cluster) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	var to *Broker
 	var door *bufconn.Listener
 	c.mu.Lock()
 	for _, b := range c.brokers {
 		if b.addr == addr && b.server != nil {
-			door = b.door
+			to, door = b, b.door
 		}
 	}
 	c.mu.Unlock()
 	if door == nil {
 		return nil, syscall.ECONNREFUSED
 	}
-	return door.DialContext(ctx)
+	to.dials.Add(1)
+	conn, err := door.DialContext(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return freezable{conn, to}, nil
 }
 
 // Addrs are the brokers' addresses.
