@@ -19,7 +19,7 @@ import (
 //  4. From BeyondDouble on, no group begins in a partition that has its allowance of them. This is the last resort
 //     before the broker runs out of memory, because it also stops a subscription that has begun in other partitions.
 
-// allowance is what a group may grow to at one level of Pressure. docs/reference/limits.md lists the values.
+// allowance is what a group may grow to at one level of Pressure. docs/internals/memory.md has the main values.
 type allowance struct {
 	open, pages int
 	ids         int

@@ -55,7 +55,8 @@ func closed(c <-chan struct{}) bool {
 
 const (
 	proposeTimeout = 30 * time.Second
-	queueBytes     = 16 << 20
+	// queueBytes bounds the commands that wait for the partition. Further ones are throttled.
+	queueBytes = 16 << 20
 	// eventBytes bounds one event, and so the partitions of one request.
 	eventBytes = 1 << 20
 	// doneAgain is the pause after which the end of a transaction that could not be proposed is proposed again.

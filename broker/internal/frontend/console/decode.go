@@ -14,7 +14,7 @@ import (
 	"github.com/flotilla-log/flotilla/proto/schema/schemaid"
 )
 
-// Limits of decoding, for one page.
+// Limits of decoding, for one page. Beyond them, the page shows the bytes.
 const (
 	decodedSchemas = 32 // for keys, and as many for values
 	lookupTime     = 2 * time.Second

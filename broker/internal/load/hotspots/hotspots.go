@@ -15,7 +15,8 @@ const (
 	// quietBytes is the rate per second below which an uneven load does not matter.
 	quietBytes = 16 << 10
 	// sampledMax is how many hot partitions of a topic are searched for keys.
-	sampledMax    = 3
+	sampledMax = 3
+	// sampleTimeout ends the sample of one topic.
 	sampleTimeout = 3 * time.Second
 )
 

@@ -21,6 +21,7 @@ const (
 	batchBytes   = 16 << 20 // of a batch after decompression; larger ones are left out
 	sampleBytes  = 8 << 20  // no read begins once this much was read or decompressed
 
+	// keysMax is how many of the hottest keys are shown, each cut to keyBytes.
 	keysMax  = 5
 	keyBytes = 64
 	minShare = 0.05

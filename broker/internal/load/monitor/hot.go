@@ -11,6 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
+// hotTopicsMax bounds the topics with hot partitions in the diagnostics. The hottest are shown.
 const hotTopicsMax = 20
 
 // DescribeLoad implements hotspots.Operations.

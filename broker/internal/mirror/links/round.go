@@ -17,6 +17,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
+// maxWarnings bounds the warnings in a mirror's status.
 const maxWarnings = 100
 
 // perRequest bounds the ACLs or groups in one request.

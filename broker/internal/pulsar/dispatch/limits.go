@@ -10,7 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 )
 
-// docs/reference/limits.md lists these.
+// docs/reference/limits.md lists those that clients can reach.
 const (
 	nameBytesMax       = 512
 	propertiesBytesMax = 4 << 10

@@ -15,7 +15,7 @@ var errProducerNames = api.Errorf(api.CodeStorageFull,
 	"the tenant has used up its share of the broker's memory for subscriptions and deduplication: reuse a producer "+
 		"name, or try again when other producers of the partition have been silent for 15 minutes")
 
-// allowance is what cursors may grow to at their tenant's queue.Pressure. docs/reference/limits.md lists the values.
+// allowance is what cursors may grow to at their tenant's queue.Pressure. docs/internals/memory.md has the main values.
 type allowance struct {
 	cursors   int   // of a partition
 	ranges    int   // of a subscription

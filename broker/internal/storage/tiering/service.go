@@ -21,7 +21,9 @@ import (
 
 const (
 	uploadsMax, sweepsMax = 4, 2 // at a time
-	defaultCacheBytes     = 128 << 20
+	// defaultCacheBytes holds chunks and indexes, and read-ahead may take half of it. A response of 1 MiB or more
+	// refers to the chunks, so it can keep up to 2 MiB more than it has read after they have left the cache.
+	defaultCacheBytes = 128 << 20
 )
 
 // Config is what a Service needs.

@@ -23,6 +23,7 @@ const (
 	// A table in which Flotilla deletes rows has a later version, so that a broker that knows only appends stops at it.
 	appendVersion, deletesVersion = 1, 2
 
+	// gapsMax bounds the ranges of missed offsets in a table. The oldest are dropped.
 	gapsMax = 32
 )
 

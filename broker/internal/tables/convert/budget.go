@@ -24,7 +24,8 @@ const (
 
 	coresMin, coresMax = 0.01, 1024
 	shareMin           = 8 << 20
-	fileBytesMax       = 128 << 20
+	// fileBytesMax bounds a data file, which otherwise ends at a quarter of its worker's memory.
+	fileBytesMax = 128 << 20
 )
 
 var errBusy = errors.New("other tables are using the broker's whole budget for conversion")

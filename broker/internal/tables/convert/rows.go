@@ -21,6 +21,7 @@ import (
 )
 
 const (
+	// textBytesMax is the length at which the text of a row's error is cut.
 	textBytesMax = 512
 	needsMax     = 8
 	// unreadableRowsMax bounds the error rows for one batch that cannot be read, since its count may be wrong.

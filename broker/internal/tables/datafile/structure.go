@@ -15,6 +15,7 @@ import (
 )
 
 const (
+	// footerBytesMax limits the footer of a file that is read. An upsert table with a larger one keeps retrying.
 	footerBytesMax = 64 << 20
 	// footerPartsMax limits the row groups, columns and column chunks of a file.
 	footerPartsMax = 1 << 20
