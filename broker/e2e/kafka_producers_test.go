@@ -105,6 +105,15 @@ func TestKafkaProducerThatIsNotKnown(t *testing.T) {
 	java.produce("moved", [][]byte{batch(6, "b")}, kerr.NotEnoughReplicas) // 5 is on its way to the previous leader
 	java.produce("moved", [][]byte{batch(5, "a"), batch(6, "b")}, nil, nil)
 	wantStored(t, c, "moved", "a", "b")
+
+	c.CreateTopic("renumbered", 1, 1, "max.message.bytes", "1024")
+	java.produce("renumbered", [][]byte{recordtest.Batch(1, 2000, recordtest.Producer(7, 0, 0)), batch(1, "a")},
+		kerr.MessageTooLarge, kerr.NotEnoughReplicas)
+	a := recordtest.Strings([]string{"a"}, recordtest.Producer(7, 1, 0))
+	b := recordtest.Strings([]string{"b"}, recordtest.Producer(7, 1, 1))
+	java.produce("renumbered", [][]byte{b}, kerr.NotEnoughReplicas) // the client has not read the refusal of a yet
+	java.produce("renumbered", [][]byte{a, b}, nil, nil)
+	wantStored(t, c, "renumbered", "a", "b")
 }
 
 // TestKafkaProducerResumesOnlyAfterAnUpgrade: the previous release would acknowledge a batch that was overtaken.

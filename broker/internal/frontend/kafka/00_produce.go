@@ -35,7 +35,7 @@ type produced struct {
 	conn    *conn
 
 	transactional bool
-	java          bool // the client is javaClient
+	software      string // the client's name in ApiVersions
 }
 
 // produce hands the batches to their partitions before it returns, and calls answer once all are stored or refused.
@@ -44,7 +44,7 @@ func (s *service) produce(r *request, req *kmsg.ProduceRequest, answer func(repl
 	p := &produced{resp: req.ResponseKind().(*kmsg.ProduceResponse), finish: answer, acks: req.Acks, cancel: cancel,
 		version: req.Version, names: topicNames{s: s}, conn: r.conn, transactional: req.TransactionID != nil}
 	p.hints.listener = r.conn.listener
-	p.java = r.conn.client().Software == javaClient
+	p.software = r.conn.client().Software
 	p.resp.Topics = make([]kmsg.ProduceResponseTopic, len(req.Topics))
 	p.left.Store(1) // for produce itself, until all batches are handed over
 	for i := range req.Topics {
@@ -74,7 +74,7 @@ func (s *service) produceTopic(ctx context.Context, r *request, req *kmsg.Produc
 		part := &out.Partitions[j]
 		*part = kmsg.NewProduceResponseTopicPartition()
 		part.Partition, part.BaseOffset, part.LogStartOffset = in.Partitions[j].Partition, -1, -1
-		tracked := p.conn.unstored.arrive(in, &in.Partitions[j])
+		tracked := p.conn.unstored.arrive(in, &in.Partitions[j], p.software)
 		if unknown != errNone {
 			p.refuse(part, unknown, nil)
 			continue

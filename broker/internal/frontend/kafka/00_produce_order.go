@@ -10,16 +10,19 @@ import (
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-// A partition that has lost track of a producer accepts it at any sequence number, as in Kafka. It must not accept a
-// batch that was sent behind a refused one, because the refused one could then never follow. The connection sees both:
+// A partition that has lost track of a producer accepts it at any sequence number, as in Kafka. An earlier batch can
+// then never follow. So only the producer's oldest unstored batch may resume the sequence, and the others get a
+// retriable error. Clients resend in order, which gives the rule:
 //
-//  1. Only the oldest batch of a producer that is not stored yet may resume the sequence. A batch counts from its
-//     arrival, because its refusal may become known only after the next one has arrived.
-//  2. A later batch is refused with a retriable error, unless it continues what the partition knows.
-//  3. Clients resend in order. So a batch that comes again is the oldest: the client has resent the earlier ones or
-//     has given them up, as it does with one that is too large.
-//  4. The Java client sends to a new leader or topic ID while earlier batches are still on their way to the old one. It
-//     resends a batch only when that is its oldest. So only a batch that comes again may resume its sequence.
+//	A batch is the oldest if its sequence number steps back on its connection, within one epoch.
+//
+// A batch counts from its arrival, because its refusal may become known only after the next one has arrived. A client
+// that has given a batch up, as one that is too large, steps back when it resends the next.
+//
+// The requests do not show whether a batch is the oldest if it has no unstored predecessor on its connection, and no
+// answer suits all clients. The Java client sends new batches while older ones are on their way to another leader or
+// wait under an earlier epoch, so it must be refused once. kafkajs and kafka-python can lose records after any
+// refusal. Every client but Java's is therefore accepted, as in Kafka.
 
 // javaClient is the software name of Kafka's Java client in ApiVersions.
 const javaClient = "apache-kafka-java"
@@ -43,24 +46,23 @@ type sequencePosition struct {
 	sequence int32
 }
 
-// follows reports whether p is at or behind q in the same epoch. Sequence numbers wrap at 2^31.
-func (p sequencePosition) follows(q sequencePosition) bool {
-	return p.epoch == q.epoch && (p.sequence-q.sequence)&(1<<30) == 0
-}
+// after reports whether p comes after a sequence number of its epoch. Sequence numbers wrap at 2^31.
+func (p sequencePosition) after(sequence int32) bool { return (sequence-p.sequence)&(1<<30) != 0 }
 
 // trackedBatch is a batch in unstoredBatches. The zero value is a batch without a producer.
 type trackedBatch struct {
 	key    sequenceKey
 	end    sequencePosition
 	oldest bool
-	resent bool // it is the oldest, and the connection has seen it or a later one
 }
 
 var sequenceSeed = maphash.MakeSeed()
 
 // arrive is called for each batch in the order of the connection, also for one that is refused at once. The topic
 // counts as the request names it, because this broker may learn of a topic ID between two batches.
-func (u *unstoredBatches) arrive(t *kmsg.ProduceRequestTopic, p *kmsg.ProduceRequestTopicPartition) trackedBatch {
+func (u *unstoredBatches) arrive(
+	t *kmsg.ProduceRequestTopic, p *kmsg.ProduceRequestTopicPartition, software string,
+) trackedBatch {
 	h, err := record.ParseHeader(p.Records)
 	if err != nil || !h.Idempotent() {
 		return trackedBatch{}
@@ -75,8 +77,11 @@ func (u *unstoredBatches) arrive(t *kmsg.ProduceRequestTopic, p *kmsg.ProduceReq
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	end, tracked := u.ends[b.key]
-	b.oldest = !tracked || !sequencePosition{h.ProducerEpoch, h.BaseSequence}.follows(end)
-	b.resent = tracked && b.oldest
+	if tracked && end.epoch == h.ProducerEpoch {
+		b.oldest = end.after(h.BaseSequence)
+	} else {
+		b.oldest = software != javaClient
+	}
 	if !tracked {
 		u.makeRoom()
 	}
@@ -115,7 +120,7 @@ func (p *produced) hint(b trackedBatch) idempotent.Hint {
 	switch {
 	case p.transactional && p.version >= 12:
 		return idempotent.NoHint
-	case b.resent, b.oldest && !p.java:
+	case b.oldest:
 		return idempotent.Resumes
 	}
 	return idempotent.Follows
@@ -123,10 +128,10 @@ func (p *produced) hint(b trackedBatch) idempotent.Hint {
 
 // unknownProducerCode is the code of a batch whose producer the partition does not know.
 func (p *produced) unknownProducerCode(b trackedBatch) int16 {
-	switch {
-	case p.hint(b) == idempotent.Follows: // several clients would fail the batch after OUT_OF_ORDER_SEQUENCE_NUMBER
+	switch p.hint(b) {
+	case idempotent.Follows: // several clients would fail the batch after OUT_OF_ORDER_SEQUENCE_NUMBER
 		return errNotEnoughReplicas
-	case b.oldest: // the client aborts its transaction
+	case idempotent.Resumes: // the cluster's feature level does not allow it yet
 		return errUnknownProducerID
 	}
 	return errOutOfOrderSequence

@@ -11,10 +11,11 @@ import (
 
 func TestOldestUnstoredBatch(t *testing.T) {
 	var u unstoredBatches
+	var software string
 	arrive := func(partition int32, epoch int16, sequence int32, oldest bool) trackedBatch {
 		t.Helper()
 		b := u.arrive(&kmsg.ProduceRequestTopic{Topic: "t"}, &kmsg.ProduceRequestTopicPartition{Partition: partition,
-			Records: recordtest.Batch(2, 1, recordtest.Producer(7, epoch, sequence))})
+			Records: recordtest.Batch(2, 1, recordtest.Producer(7, epoch, sequence))}, software)
 		if b.oldest != oldest {
 			t.Fatalf("partition %d, epoch %d, sequence %d: oldest is %v", partition, epoch, sequence, b.oldest)
 		}
@@ -33,6 +34,12 @@ func TestOldestUnstoredBatch(t *testing.T) {
 	arrive(0, 1, 1, false) // the numbers have wrapped
 	arrive(0, 1, math.MaxInt32, true)
 
+	software = javaClient
+	arrive(1, 1, 8, false) // the batches before it have been renumbered, and are not resent yet
+	arrive(1, 2, 6, false)
+	arrive(1, 2, 2, true)
+
+	software = ""
 	for partition := range int32(2 * unstoredMax) {
 		arrive(2+partition, 0, 10, true)
 	}
