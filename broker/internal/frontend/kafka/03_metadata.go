@@ -88,12 +88,12 @@ func (s *service) fillCluster(resp *kmsg.MetadataResponse, m api.Metadata, liste
 }
 
 // metadataNames returns the names of the topics that a request asks for, never nil. unknown has the answers for IDs of
-// which no topic is known.
+// which no topic is known. Beside an ID, clients send a null name, an empty one or the real one. The ID decides.
 func (s *service) metadataNames(req *kmsg.MetadataRequest) (names []string, unknown []kmsg.MetadataResponseTopic) {
 	names = []string{}
 	seen, known := map[string]bool{}, topicNames{s: s}
 	for _, t := range req.Topics {
-		name, code := known.of(orEmpty(t.Topic), t.TopicID, t.Topic == nil)
+		name, code := known.of(orEmpty(t.Topic), t.TopicID, t.TopicID != [16]byte{} || t.Topic == nil)
 		if code != errNone {
 			e := kmsg.NewMetadataResponseTopic()
 			e.ErrorCode, e.TopicID = code, t.TopicID

@@ -145,6 +145,21 @@ func TestMetadata(t *testing.T) {
 	}
 }
 
+// Beside a topic's ID, the Java client sends an empty name, and librdkafka a null one.
+func TestMetadataByID(t *testing.T) {
+	_, addr := serve(t, newFake(), Options{})
+	w := dial(t, addr)
+	id := ask[*kmsg.MetadataResponse](w, &kmsg.MetadataRequest{Version: 12}).Topics[0].TopicID
+	for _, name := range []*string{nil, text(""), text("orders"), text("other")} {
+		req := &kmsg.MetadataRequest{Version: 12,
+			Topics: []kmsg.MetadataRequestTopic{{Topic: name, TopicID: id}, {Topic: name, TopicID: [16]byte{9}}}}
+		got := ask[*kmsg.MetadataResponse](w, req).Topics
+		if len(got) != 2 || orEmpty(got[0].Topic) != "orders" || got[1].ErrorCode != errUnknownTopicID {
+			t.Errorf("with the name %q: %+v", orEmpty(name), got)
+		}
+	}
+}
+
 func TestJoinGroup(t *testing.T) {
 	f := newFake()
 	_, addr := serve(t, f, Options{})
