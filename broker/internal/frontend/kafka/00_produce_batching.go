@@ -5,12 +5,14 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/batching"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // pausesSince is the first version of Produce whose clients wait for the throttle time themselves (KIP-219).
 const pausesSince = 6
 
-// observeBatches counts a request for adaptive batching, if its response can ask the client for a pause.
+// observeBatches counts a request for adaptive batching, if its response can ask the client for a pause. Some clients
+// send a successful request again if its response has a throttle time, so all its batches must be idempotent.
 func (c *conn) observeBatches(req *kmsg.ProduceRequest, a *answer) {
 	if req.Acks == 0 || req.Version < pausesSince {
 		return
@@ -18,6 +20,9 @@ func (c *conn) observeBatches(req *kmsg.ProduceRequest, a *answer) {
 	var observed batching.Request
 	for i := range req.Topics {
 		for _, p := range req.Topics[i].Partitions {
+			if h, err := record.ParseHeader(p.Records); err != nil || !h.Idempotent() {
+				return
+			}
 			observed.Add(len(p.Records))
 		}
 	}

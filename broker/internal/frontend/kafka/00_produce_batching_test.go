@@ -9,15 +9,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/batching"
+	"github.com/flotilla-log/flotilla/proto/record/recordtest"
 )
 
 func TestResponseAsksForAPause(t *testing.T) {
-	for version, want := range map[int16][]int32{5: {0, 0, 0}, 6: {200, 0, 0}, 13: {200, 0, 0}} {
+	idempotent := recordtest.Strings([]string{"a"}, recordtest.Producer(7, 0, 0))
+	for _, test := range []struct {
+		version int16
+		last    []byte // of the request's batches
+		pause   int32
+	}{{5, idempotent, 0}, {6, idempotent, 200}, {13, idempotent, 200}, {13, batch(t, "a"), 0}} {
+		version, want := test.version, []int32{test.pause, 0, 0}
 		synctest.Test(t, func(t *testing.T) {
 			policy := &batching.Policy{Load: func() float64 { return 1 }, Paused: func(time.Duration) {}}
 			c := &conn{batching: policy.NewController()}
-			req := produceRequest(version, -1, 0, batch(t, "a"))
+			req := produceRequest(version, -1, 0, idempotent)
 			req.Topics[0].Partitions = slices.Repeat(req.Topics[0].Partitions, 30)
+			req.Topics[0].Partitions[29].Records = test.last
 			var answers []*answer
 			for range want {
 				a := &answer{came: time.Now(), reply: storedReply{req.ResponseKind().(*kmsg.ProduceResponse)}}
