@@ -108,6 +108,7 @@ func (g *Group) check(s *served, r raft.RPCResponse) error {
 		if err := g.flushFor(s.h.flags, lastIndex(req)); err != nil {
 			return err
 		}
+		g.acknowledged(req)
 	}
 	if g.opts.CheckResponse == nil || resp.Term > req.Term {
 		return nil

@@ -109,6 +109,8 @@ type groupClaims struct {
 	round      uint64        // of the leader's broker
 	at         time.Duration // of the transport's clock
 	ended      uint64        // the term in which the leader said that it ended
+
+	uncommitted uncommitted
 }
 
 // ending is a leadership that has ended.
@@ -177,7 +179,7 @@ func (r *claimRounds) wakeUp() {
 
 // Disowned tells whether the leader of a term does not lead any more: it has said so, or has not claimed the group for
 // some rounds. leader and term are what this replica believes. Disowned is about leaders whose brokers are heard; for
-// the others there is Gone.
+// the others there is Gone. It is also true of a leader that is sick or commits nothing (standing.go).
 func (g *Group) Disowned(leader raft.ServerAddress, term uint64) bool {
 	now, round := g.t.now(), g.t.claims.heardFrom(leader)
 	s := &g.claims
@@ -185,6 +187,10 @@ func (g *Group) Disowned(leader raft.ServerAddress, term uint64) bool {
 	defer s.mu.Unlock()
 	if s.leader != leader || s.leaderTerm != term {
 		s.leader, s.leaderTerm, s.round, s.at, s.ended = leader, term, round, now, 0
+	}
+	stalled := g.t.deposesStalled.Load() && s.uncommitted.stalled(term, now, g.t.cfg.ClaimEvery)
+	if stalled || g.t.deposes(leader) {
+		return true
 	}
 	return s.ended == term || round >= s.round+claimsMissed && now-s.at >= claimsMissed*g.t.cfg.ClaimEvery
 }

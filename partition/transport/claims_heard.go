@@ -79,6 +79,7 @@ func (t *Transport) answerClaim(peer raft.ServerAddress, id GroupID, target, ter
 	s := &g.claims
 	s.mu.Lock()
 	s.leader, s.leaderTerm, s.round, s.at, s.ended = peer, term, round, t.now(), 0
+	s.uncommitted.claimed(term, commit, s.at)
 	s.mu.Unlock()
 	if commit > committed {
 		g.committed(peer, leaderID, term, commit)

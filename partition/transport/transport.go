@@ -206,6 +206,9 @@ type Transport struct {
 	claims  *claimRounds
 	flusher flusher
 
+	standings      atomic.Pointer[map[raft.ServerAddress]Standing]
+	deposesStalled atomic.Bool
+
 	knownSince time.Duration // when the cluster ID was first seen; only the sweeper's
 	sweeps     atomic.Uint64
 	swept      time.Duration // only the sweeper's; see listen

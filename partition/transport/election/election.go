@@ -11,6 +11,7 @@
 //   - The leader's broker is gone (transport.Gone): its connections are closed and it refuses new ones, or it has
 //     fallen silent as a whole.
 //   - The leader's broker says, or shows, that it does not lead the group (transport.Group.Disowned).
+//   - The leader's broker is sick, or the leader commits nothing (also transport.Group.Disowned).
 //   - There is no leader: the group is new or was just opened, or the leader has stepped down.
 //
 // On a leader, the Elector finds out whether a quorum still agrees with it (round.go).
@@ -408,6 +409,9 @@ func (e *Elector) try() (again time.Duration, stands bool) {
 		e.mu.Unlock()
 		return 0, false
 	}
+	if e.standingOf(e.group.LocalAddr()) == transport.Hung {
+		return CampaignPause, false // its pre-votes would hold back the candidates that can store a term
+	}
 	if wait := e.waitForFirst(s); wait > 0 {
 		return wait, false
 	}
@@ -466,7 +470,7 @@ func (e *Elector) waitForFirst(s *situation) time.Duration {
 		ask = false
 	}
 	e.mu.Unlock()
-	if first.ID == e.id {
+	if first.ID == e.id || e.standingOf(first.Address) != transport.InService {
 		return 0
 	}
 	if ask {
@@ -596,7 +600,7 @@ func (e *Elector) preVotes(s *situation, term uint64, voters []raft.Server, quor
 	}
 	asked := 0
 	for _, server := range voters {
-		if e.group.Gone(server.Address) {
+		if e.group.Gone(server.Address) || e.standingOf(server.Address) == transport.Hung {
 			continue
 		}
 		asked++

@@ -4,6 +4,8 @@ import (
 	"strconv"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/flotilla-log/flotilla/partition/transport"
 )
 
 // position is the end of a log.
@@ -66,7 +68,7 @@ func (e *Elector) known(state raft.RaftState) (leader raft.ServerAddress, stale 
 	return leader, false
 }
 
-// takeTurns ranks the voters whose brokers are not gone.
+// takeTurns ranks the voters whose brokers are not gone. Those that are set aside come last.
 func (s *situation) takeTurns(e *Elector) {
 	next, servers := 0, e.raft.GetConfiguration().Configuration().Servers
 	s.voters, s.others = make([]raft.Server, 0, len(servers)), make([]raft.Server, 0, len(servers))
@@ -82,6 +84,9 @@ func (s *situation) takeTurns(e *Elector) {
 		if self || !lost {
 			rank = next
 			next++
+			if e.standingOf(server.Address) != transport.InService {
+				rank += len(servers)
+			}
 		}
 		s.ranks = append(s.ranks, rank)
 		if self {
@@ -92,6 +97,21 @@ func (s *situation) takeTurns(e *Elector) {
 	}
 	s.quorum = len(s.voters)/2 + 1
 }
+
+// standingOf returns the standing of a broker, if the Group knows of standings.
+func (e *Elector) standingOf(broker raft.ServerAddress) transport.Standing {
+	if g, ok := e.group.(standings); ok {
+		return g.Standing(broker)
+	}
+	return transport.InService
+}
+
+// standings is an optional part of a Group.
+type standings interface {
+	Standing(raft.ServerAddress) transport.Standing
+}
+
+var _ standings = (*transport.Group)(nil)
 
 // WithStats is a Raft whose log nobody else can be asked about: hashicorp/raft shows the term of the last entry among
 // all its statistics only, which take a while.
