@@ -19,6 +19,7 @@
 //	start.go, shutdown.go   the order in which the parts come up and go down, and why
 //	addresses.go, ready.go  where it is reached, and when it serves
 //	probes.go, caughtup.go  /livez and /readyz
+//	health.go               what happens when this broker or another is sick
 //	access.go, append.go    the interceptors of every call, and the admission of every batch
 //	calls.go                what brokers ask one another
 //
@@ -44,11 +45,13 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/admin"
 	"github.com/flotilla-log/flotilla/broker/internal/base/keyring"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/health/disktime"
 	"github.com/flotilla-log/flotilla/broker/internal/load/growth"
 	"github.com/flotilla-log/flotilla/broker/internal/load/monitor"
 	"github.com/flotilla-log/flotilla/broker/internal/load/usage"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror/links"
 	"github.com/flotilla-log/flotilla/broker/internal/module"
+	"github.com/flotilla-log/flotilla/broker/internal/module/presence"
 	"github.com/flotilla-log/flotilla/broker/internal/recovery/reconcile"
 	"github.com/flotilla-log/flotilla/broker/internal/secrets"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
@@ -203,6 +206,10 @@ type Broker struct {
 
 	files *journal.FS // with the replicas' directories
 
+	disk     *disktime.Timer
+	presence *presence.Detector
+	health   healthState
+
 	// closers end the parts that are up, in reverse order of their start.
 	closers []func()
 
@@ -233,7 +240,7 @@ func New(cfg Config) (*Broker, error) {
 		return nil, err
 	}
 	b := &Broker{
-		cfg: cfg, log: cfg.Logger, bootstrap: wake.NewNotifier(),
+		cfg: cfg, log: cfg.Logger, bootstrap: wake.NewNotifier(), disk: disktime.New(),
 		ready: make(chan struct{}), failed: make(chan error, 1), clockCompared: make(chan struct{}),
 	}
 	b.gate = readiness.New(readiness.Config{ID: cfg.ID, Reason: b.whyNotCurrent, Operator: b.isOperator})

@@ -16,9 +16,10 @@ const (
 )
 
 // CaughtUp returns nil from the moment when this broker's replicas have caught up after its start, until it begins to
-// stop. A rolling restart may then go on to the next broker. The error says what the broker waits for. It names no
-// topic, so unauthenticated clients may read it.
+// stop, except while it is set aside. A rolling restart may then go on to the next broker. The error says what the
+// broker waits for. It names no topic, so unauthenticated clients may read it.
 func (b *Broker) CaughtUp() error {
+	view := b.healthView()
 	switch delay := b.catchUpDelay.Load(); {
 	case b.stopping.Load():
 		return errors.New("it is shutting down")
@@ -26,6 +27,8 @@ func (b *Broker) CaughtUp() error {
 		return errors.New("it is starting")
 	case !b.gate.IsOpen():
 		return errors.New(b.whyNotCurrent())
+	case view.Of(b.cfg.ID).Aside:
+		return errors.New("it is set aside: " + view.Cause(b.cfg.ID))
 	case delay == nil:
 		return errors.New("it is registering with the controller and opening its replicas")
 	case *delay != "":

@@ -237,9 +237,14 @@ func (b *Broker) answers(id api.BrokerID) bool {
 	return b.isAlive(id) && !b.transport.Gone(metadata.ServerAddress(id))
 }
 
-// membersNow is membership.Members, but for brokers that gossip has lost and that are heard.
+// membersNow is membership.Members, but for brokers that gossip has lost and that are heard. A broker that is set aside
+// counts as full, so it gets a new replica only if no other broker can take it.
 func (b *Broker) membersNow() []membership.Member {
-	return b.correctedAll(b.members.Load().Members(), b.node.Latest())
+	members, view := b.correctedAll(b.members.Load().Members(), b.node.Latest()), b.healthView()
+	for i, m := range members {
+		members[i].Full = m.Full || view.Of(api.BrokerID(m.ID)).Aside
+	}
+	return members
 }
 
 // correctedAll leaves a member as it is if another incarnation is on record. The transport hears a broker's number, and
@@ -255,9 +260,13 @@ func (b *Broker) correctedAll(all []membership.Member, s *metadata.State) []memb
 
 // corrected has a member alive that the gossip takes for failed while this broker hears it. Gossip asks a broker by
 // single packets, whose answers come late when that broker is busy, in a restart with thousands of partitions for
-// instance. Nobody may replace its replicas for that.
+// instance. Nobody may replace its replicas for that. The same holds for a broker behind a failed link.
 func (b *Broker) corrected(m membership.Member) membership.Member {
-	if m.State == membership.Failed && b.transport.Hears(metadata.ServerAddress(api.BrokerID(m.ID))) {
+	if m.State != membership.Failed {
+		return m
+	}
+	id := api.BrokerID(m.ID)
+	if b.transport.Hears(metadata.ServerAddress(id)) || b.healthView().LinkFailed(b.cfg.ID, id) {
 		m.State = membership.Alive
 	}
 	return m

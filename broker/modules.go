@@ -41,7 +41,7 @@ var newModules = func(b *Broker) []module.Module {
 
 // openModules runs before the replicas open, because they may hold the state of modules.
 func (b *Broker) openModules(context.Context) error {
-	detector := b.openPresence()
+	b.presence = b.openPresence()
 	b.moduleHost = &module.Host{
 		Route: b.route, Topics: b.topics, Records: b.records, Queues: b.queues, Transactions: b.transactions,
 		Coordinators: b.coordinators, Validator: b.modules.Validator, Metrics: b.metrics,
@@ -50,7 +50,7 @@ func (b *Broker) openModules(context.Context) error {
 		SuperUsers: b.cfg.SuperUsers, StateReplicas: b.internalReplicationFactor,
 		Now: b.cfg.Seams.Now, Believed: b.believedNow, Reachable: b.answers, RunWhenReady: b.runWhenReady,
 		AllowsWill: b.allowsWill, RoutesWill: b.routesWill, Guarded: b.guarded, AlterGroup: b.AlterGroup,
-		Authority: b.authority, Presence: detector.Of, Reach: detector.Reach,
+		Authority: b.authority, Presence: b.presenceOf, Reach: b.presence.Reach,
 		PushPaused: func(s *metadata.State, name, topic string) string { return b.admin.PushPaused(s, name, topic) },
 	}
 	b.modules.Open(b.moduleHost)

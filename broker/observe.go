@@ -37,8 +37,11 @@ func (b *Broker) observe() metrics.State {
 		Connections: map[string]int{}}
 	s.Ready = isClosed(b.ready)
 	s.SegmentBuffers = b.files.BufferedBytes()
-	b.replicas.Observe(&s)
-	b.observeGroups(&s)
+	b.observeHealth(&s)
+	if !b.healthView().Of(b.cfg.ID).DiskHangs() { // replicas hold locks while they wait for the disk
+		b.replicas.Observe(&s)
+		b.observeGroups(&s)
+	}
 	b.observeCluster(&s)
 	s.Connections[metrics.ListenerPeer] = b.transport.Connections()
 	for p, server := range b.fronts {

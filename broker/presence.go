@@ -16,6 +16,14 @@ func (b *Broker) openPresence() *presence.Detector {
 	return d
 }
 
+// presenceOf counts an unavailable broker as absent. It has disconnected its clients, so its leases should expire soon.
+func (b *Broker) presenceOf(id api.BrokerID) presence.State {
+	if b.isUnavailable(id) {
+		return presence.Absent
+	}
+	return b.presence.Of(id)
+}
+
 func (b *Broker) hears(id api.BrokerID) bool {
 	return b.transport.Hears(metadata.ServerAddress(id))
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queue"
 )
@@ -104,6 +105,10 @@ func (b *Broker) handOver(ctx context.Context) {
 		}
 		again.Stop()
 	}
+	mayLead := func(s metadata.Server) bool { return s.Voter && s.Broker != b.cfg.ID && b.mayTakeOver(s.Broker) }
+	if !slices.ContainsFunc(b.node.Servers(), mayLead) {
+		return
+	}
 	if err := b.node.TransferLeadership(ctx); err != nil && !errors.Is(err, context.DeadlineExceeded) {
 		b.log.Debug("transferring metadata leadership", "error", err)
 	}
@@ -156,7 +161,7 @@ func (b *Broker) othersStopping(ctx context.Context) map[raft.ServerAddress]bool
 		}
 		g.Go(func() error {
 			addr, stops := metadata.ServerAddress(id), true
-			if b.isAlive(id) {
+			if b.mayTakeOver(id) {
 				answer, err := methodStopping.Call(ctx, b.transport, addr, struct{}{})
 				stops = err != nil || answer
 			}
@@ -168,6 +173,12 @@ func (b *Broker) othersStopping(ctx context.Context) map[raft.ServerAddress]bool
 	}
 	_ = g.Wait()
 	return out
+}
+
+// mayTakeOver reports whether a broker is worth asking to take leaderships. One that is set aside takes none.
+func (b *Broker) mayTakeOver(id api.BrokerID) bool {
+	view := b.healthView()
+	return b.answers(id) && !view.Of(id).Aside && !view.LinkFailed(b.cfg.ID, id)
 }
 
 // stopAll ends the loops and closes the parts in reverse order of their start.

@@ -79,6 +79,7 @@ func (b *Broker) Start(ctx context.Context) error {
 		b.openReclaim,
 		b.openRecovery,
 		b.serve,
+		b.watchHealth,
 	} {
 		if err := step(ctx); err != nil { // it says which part it comes from
 			return b.unwind(err)
@@ -136,8 +137,8 @@ func (b *Broker) openDataDir(ctx context.Context) error {
 
 func (b *Broker) openJournal(context.Context) error {
 	j, err := journal.Open(journal.Options{
-		FS: b.cfg.Seams.PartitionFS, Root: filepath.Join(b.cfg.DataDir, partitionsDir),
-		JournalFS: b.cfg.Seams.FS, Path: filepath.Join(b.cfg.DataDir, journalFile), Bytes: b.cfg.JournalBytes,
+		FS: b.disk.FS(b.cfg.Seams.PartitionFS), Root: filepath.Join(b.cfg.DataDir, partitionsDir),
+		JournalFS: b.disk.FS(b.cfg.Seams.FS), Path: filepath.Join(b.cfg.DataDir, journalFile), Bytes: b.cfg.JournalBytes,
 		OnFailure: func(err error) { b.fail(fmt.Errorf("storing records: %w", err)) }, OnSync: b.metrics.DiskSynced,
 		BufferBytes: b.cfg.Memory.TailCacheBytes / 8,
 		OnWriteError: func(path string, err error) {
@@ -171,7 +172,7 @@ func (b *Broker) closeJournal() {
 
 func (b *Broker) openStable(context.Context) error {
 	s, err := stable.OpenWith(stable.Options{
-		Path: filepath.Join(b.cfg.DataDir, stableFile), Logger: b.log.Named("stable"), FS: b.cfg.Seams.FS,
+		Path: filepath.Join(b.cfg.DataDir, stableFile), Logger: b.log.Named("stable"), FS: b.disk.FS(b.cfg.Seams.FS),
 		// Without votes on the disk no group of this broker can go on.
 		OnFailure: func(err error) { b.fail(fmt.Errorf("storing terms and votes: %w", err)) },
 	})
@@ -227,6 +228,7 @@ func (b *Broker) openMetadata(context.Context) error {
 		},
 		OnFailure: func(err error) { b.fail(fmt.Errorf("metadata: %w", err)) },
 		Logger:    b.log.Named("metadata"),
+		OnWrite:   b.disk.Begin,
 	})
 	if err != nil {
 		return err
@@ -240,6 +242,7 @@ func (b *Broker) openMetadata(context.Context) error {
 		Replicas: func() *replicas.Manager { return b.replicas },
 		Self:     b.self, Alive: b.isAlive, Synced: b.gate.IsOpen, Stopping: b.stopping.Load, Go: b.wg.Go, Context: b.ctx,
 		CallTimeout: t.CallTimeout, AppendTimeout: t.AppendTimeout, LeaderWait: t.LeaderWait,
+		Unavailable: b.isUnavailable, Closed: b.isClosed,
 	})
 	b.closers = append(b.closers, b.closeMetadata, b.route.Close)
 	return nil

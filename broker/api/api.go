@@ -378,6 +378,8 @@ type Metadata struct {
 	// Level is the cluster's feature level, which says what clients may be told of; 0: this broker does not know it
 	// yet.
 	Level feature.Level
+	// Stale says that this broker knows a leader in Topics to be doubtful. Clients must ask another broker.
+	Stale bool
 }
 
 // TopicMetadata is a topic as clients see it.

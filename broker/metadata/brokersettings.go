@@ -109,7 +109,7 @@ func brokerSettings() []BrokerSettingDef {
 				"Flotilla-specific.",
 			api.ConfigLong, "", wholeNumber(1, 1<<62, -1)},
 	}
-	out = slices.Concat(out, loadBalanceSettings, protocolSettings())
+	out = slices.Concat(out, loadBalanceSettings, setAsideSettings, protocolSettings())
 	for _, s := range GroupSettings {
 		out = append(out, BrokerSettingDef{s.Broker, "The default of " + s.Key + " for groups that do not set it. " + s.Doc,
 			s.Type, "", s.parse})
@@ -312,6 +312,9 @@ func (c *AlterBroker) check(s *State) error {
 		}
 	}
 	if err := c.checkProtocolLevels(s.Level); err != nil {
+		return err
+	}
+	if err := c.checkSetAside(s); err != nil {
 		return err
 	}
 	return c.checkScope()

@@ -38,6 +38,8 @@ type logStore struct {
 	shim.Guard
 	// fail is told why the node must not go on: a damaged entry was read, or see StoreLogs.
 	fail func(error)
+	// onWrite is Config.OnWrite.
+	onWrite func() (end func())
 	// snapshots are the group's; nil: the log stands alone.
 	snapshots raft.SnapshotStore
 
@@ -137,6 +139,9 @@ func (l *logStore) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Lo
 // The broker has to stop, too, if entries cannot be stored in the place of some that raft has just removed. Raft still
 // believes in the removed ones: it would vote by them, and refuse all others in their place until it is started again.
 func (l *logStore) StoreLogs(logs []*raft.Log) error {
+	if l.onWrite != nil {
+		defer l.onWrite()()
+	}
 	l.gate <- struct{}{}
 	defer func() { <-l.gate }()
 	err := l.storeChecked(logs)

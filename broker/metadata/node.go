@@ -52,6 +52,8 @@ type Config struct {
 	// block.
 	OnFailure func(error)
 	Logger    hclog.Logger
+	// OnWrite is called before each write to the log, and its result afterwards. It may be nil.
+	OnWrite func() (end func())
 }
 
 // Timing is the Raft group's. Zero values mean the defaults.
@@ -216,6 +218,7 @@ func (n *Node) openStores() (*logStore, raft.SnapshotStore, error) {
 // withSnapshots checks the snapshots and closes the log on an error.
 func (n *Node) withSnapshots(logs *logStore, store raft.SnapshotStore) (*logStore, raft.SnapshotStore, error) {
 	logs.fail = n.fail
+	logs.onWrite = n.cfg.OnWrite
 	snapshots, err := newCheckedSnapshots(store, n.log)
 	if err != nil {
 		return nil, nil, errors.Join(err, logs.Close())

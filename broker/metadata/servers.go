@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/partition/transport"
 )
 
 // Server is a member of the metadata group.
@@ -102,9 +103,27 @@ func (n *Node) TransferLeadership(ctx context.Context) error {
 	if !n.IsLeader() || len(n.voters()) < 2 {
 		return nil
 	}
-	err := waitFuture(ctx, n.raft.LeadershipTransfer())
+	err := waitFuture(ctx, n.beginTransfer())
 	if err != nil && n.IsLeader() {
 		return fmt.Errorf("metadata group: hand over leadership: %w", err)
 	}
 	return nil
+}
+
+// beginTransfer prefers the most advanced voter that is reachable and in service. Raft would choose by the log alone,
+// and refuses proposals while it waits for its choice.
+func (n *Node) beginTransfer() raft.Future {
+	var best raft.Server
+	var bestMatch uint64
+	for _, s := range n.configuration().Servers {
+		f, answered := n.group.Follower(s.ID, n.raft.CurrentTerm())
+		fit := answered && !n.group.Gone(s.Address) && n.group.Standing(s.Address) == transport.InService
+		if s.Suffrage == raft.Voter && fit && f.Match > bestMatch {
+			best, bestMatch = s, f.Match
+		}
+	}
+	if best.ID == "" {
+		return n.raft.LeadershipTransfer()
+	}
+	return n.raft.LeadershipTransferToServer(best.ID, best.Address)
 }

@@ -1,9 +1,12 @@
 package metrics
 
 import (
+	"strconv"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/flotilla-log/flotilla/broker/api"
 )
 
 // Source is what a broker knows when it is asked.
@@ -45,6 +48,19 @@ type State struct {
 	GroupMembers, GroupPartitions int            // members of those; coordinator partitions led here
 	Lags                          []Lag          // of those
 	Ready                         bool
+
+	// SetAside and TimesSetAside are about this broker. Faults are those of the whole cluster.
+	SetAside      bool
+	TimesSetAside int64
+	Faults        []Fault
+}
+
+// Fault is a sick part of the cluster.
+type Fault struct {
+	Kind string
+	// Peer is the other end of a failed link, and otherwise api.NoBroker.
+	Broker, Peer api.BrokerID
+	For          time.Duration
 }
 
 // Partition is one replica on this broker.
@@ -163,6 +179,12 @@ var (
 		"Consumer group lag in seconds: the age of the oldest unconsumed record.",
 		"consumergroup", "topic")
 	descCoordinates = desc("coordinator_partitions", "Coordinator partitions that this broker leads.")
+
+	descSetAside   = desc("set_aside", "1 while this broker is set aside.")
+	descTimesAside = desc("set_aside_total", "Times that this broker was set aside.")
+	descFault      = desc("cluster_fault_seconds",
+		"Duration of each present fault in the cluster: hung_disk, slow_disk, failed_link (to peer), cut_off, "+
+			"manual or recovering.", "fault", "broker", "peer")
 )
 
 // Collect implements prometheus.Collector.
@@ -280,6 +302,7 @@ func (c *stateCollector) partitions(e emitter, s State) {
 
 func (c *stateCollector) cluster(e emitter, s State) {
 	e.flag(descReady, s.Ready)
+	c.health(e, s)
 	e.gauge(descClusterPart, float64(s.ClusterPartitions))
 	e.gauge(descOffline, float64(s.ClusterOffline))
 	e.flag(descQuorumLost, s.MetadataWithoutQuorum, "metadata")
@@ -299,6 +322,18 @@ func (c *stateCollector) cluster(e emitter, s State) {
 		e.gauge(descGroupTime, l.Time.Seconds(), l.Group, l.Topic)
 	}
 	e.gauge(descCoordinates, float64(s.GroupPartitions))
+}
+
+func (c *stateCollector) health(e emitter, s State) {
+	e.flag(descSetAside, s.SetAside)
+	e.ch <- prometheus.MustNewConstMetric(descTimesAside, prometheus.CounterValue, float64(s.TimesSetAside))
+	for _, f := range s.Faults {
+		peer := ""
+		if f.Peer != api.NoBroker {
+			peer = strconv.Itoa(int(f.Peer))
+		}
+		e.gauge(descFault, f.For.Seconds(), f.Kind, strconv.Itoa(int(f.Broker)), peer)
+	}
 }
 
 func (c *stateCollector) resources(e emitter, s State) {

@@ -184,7 +184,7 @@ func (l *Log) onLease(ctx context.Context, offers []leaseOffer) ([]leaseReply, e
 	ctx, cancel := context.WithTimeout(ctx, leaseCatchUp)
 	defer cancel()
 	replies := make([]leaseReply, len(offers))
-	if !l.route.Synced() || l.route.Stopping() {
+	if !l.route.Synced() || l.route.Stopping() || l.route.Replicas().SetAside(l.route.ID) {
 		return replies, nil
 	}
 	for i, o := range offers {

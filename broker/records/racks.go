@@ -61,7 +61,7 @@ func (l *Log) preferred(
 	}
 	for _, follower := range assigned.Replicas {
 		b := state.Brokers[follower.Broker]
-		if b == nil || b.Rack != req.Rack || !mayServe(assigned, follower) || !l.route.Alive(b.ID) ||
+		if b == nil || b.Rack != req.Rack || !mayServe(assigned, follower) || !l.route.Serves(b.ID) ||
 			req.KafkaListener != "" && b.KafkaAddrs[req.KafkaListener] == "" {
 			continue
 		}

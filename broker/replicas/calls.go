@@ -91,7 +91,7 @@ func (m *Manager) onAges(ctx context.Context, asked []AgeAsked) ([]time.Duration
 type Status struct {
 	Open          bool
 	Leads         bool
-	Stopping      bool // the broker is, or has just started and serves nobody yet: no leadership for it
+	Stopping      bool // the broker is, or is set aside, or has just started and serves nobody yet: no leadership for it
 	Full          bool // its disk is: no leadership either
 	LastIndex     uint64
 	LogStart      record.Offset
@@ -139,8 +139,9 @@ func (h *Replica) Status() Status {
 	if s.Ready {
 		gaps = r.Gaps()
 	}
+	declines := h.m.cfg.Stopping() || !h.m.cfg.Synced() || h.m.SetAside(h.m.cfg.ID)
 	return Status{
-		Open: s.Err == nil, Leads: s.Ready, Stopping: h.m.cfg.Stopping() || !h.m.cfg.Synced(), Full: r.StorageFull() != nil,
+		Open: s.Err == nil, Leads: s.Ready, Stopping: declines, Full: r.StorageFull() != nil,
 		LastIndex: s.LastIndex, LogStart: s.LogStart, HighWatermark: s.HighWatermark, Bytes: s.Bytes, Clean: s.Clean,
 		Indexing: keys.Enabled && !keys.Ready, Gaps: gaps,
 	}

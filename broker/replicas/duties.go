@@ -10,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/service"
 	"github.com/flotilla-log/flotilla/partition"
+	"github.com/flotilla-log/flotilla/partition/transport"
 )
 
 // duties is what a leader remembers of its duties from one step to the next.
@@ -228,6 +229,9 @@ func (h *Replica) MayLead(r *partition.Replica, s raft.Server) bool {
 
 // statusOf asks for a replica's status; it is not Open if it cannot be learnt.
 func (h *Replica) statusOf(ctx context.Context, s raft.Server) Status {
+	if h.m.cfg.Transport.Standing(s.Address) == transport.Hung {
+		return Status{}
+	}
 	ctx, cancel := context.WithTimeout(ctx, h.m.cfg.Timing.CallTimeout)
 	defer cancel()
 	list, err := StatusMethod.Call(ctx, h.m.cfg.Transport, s.Address, []Name{{Group: h.Group, ServerID: string(s.ID)}})
@@ -248,7 +252,8 @@ func (h *Replica) preferLeader(r *partition.Replica) time.Duration {
 	}
 	every := m.cfg.Timing.ReconcileEvery
 	preferred := p.Replicas[0]
-	if p.Moving() || !m.cfg.Alive(preferred.Broker) || !follows(r, preferred.Server()) {
+	inService := m.cfg.Alive(preferred.Broker) && !m.SetAside(preferred.Broker)
+	if p.Moving() || !inService || !follows(r, preferred.Server()) {
 		h.duties.preferredSince = time.Time{}
 		return every
 	}

@@ -130,6 +130,11 @@ func (m *Manager) Tend() {
 // StandNoMore keeps the replicas here from standing for election by themselves: the broker is about to stop.
 func (m *Manager) StandNoMore() { m.elections.Close() }
 
+// SetAside reports whether a broker is to take no leadership, because it is sick.
+func (m *Manager) SetAside(id api.BrokerID) bool {
+	return m.cfg.Transport.Standing(metadata.ServerAddress(id)) != transport.InService
+}
+
 // Close closes all replicas, several at a time, and waits for everything that the manager started.
 func (m *Manager) Close() {
 	m.reporter.Close()

@@ -102,7 +102,7 @@ func (r *Router) awaitAll(ctx context.Context) {
 func (r *Router) syncAll(ctx context.Context) (struct{}, error) {
 	var wg sync.WaitGroup
 	for id := range r.Metadata.Latest().Brokers {
-		if !r.Alive(id) {
+		if !r.Serves(id) {
 			continue
 		}
 		wg.Go(func() {

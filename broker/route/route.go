@@ -53,6 +53,9 @@ type Config struct {
 	LeaderWait    time.Duration // how long a request waits for an election
 	// Panics recovers and reports panics. It may be nil.
 	Panics *panics.Reporter
+	// Unavailable says that a sick broker serves at most the partitions that it leads, and Closed that it serves
+	// nothing. Both may be nil.
+	Unavailable, Closed func(api.BrokerID) bool
 }
 
 // Router knows which broker leads which partition, and this broker, as far as those who serve clients have to.
@@ -73,6 +76,14 @@ func New(cfg Config) *Router {
 	r.allSyncs = rounds.New(othersWait, r.syncAll)
 	return r
 }
+
+// Serves reports whether a broker is there, and is not too sick to serve any request.
+func (r *Router) Serves(id api.BrokerID) bool {
+	return r.Alive(id) && (r.Closed == nil || !r.Closed(id))
+}
+
+// SelfUnavailable reports whether this broker is too sick to forward requests, and must give up its leases.
+func (r *Router) SelfUnavailable() bool { return r.Unavailable != nil && r.Unavailable(r.ID) }
 
 // Contain calls f and returns its panic, if any. It is for goroutines that outlive a request, or serve several.
 func (r *Router) Contain(subject string, f func()) error {
@@ -209,7 +220,7 @@ func (r *Router) leaderOf(p *metadata.Partition, h *replicas.Replica) api.Broker
 			}
 		}
 	}
-	if leader == r.ID || !r.Alive(leader) {
+	if leader == r.ID || !r.Serves(leader) {
 		return api.NoBroker
 	}
 	return leader

@@ -48,7 +48,8 @@ var layers = []layer{
 			"admin/routes", "tables/settings", "tables/state",
 			"pulsar/avro", "tenancy/tenantapi", "server/preauth", "server/readiness", "streamsgroup")), "proto base"},
 	// The core is the broker without its features: metadata, replicas, records, groups, queues and security.
-	{"core", append(within(internal, "leaders", "migrate", "module/...", "peers/...", "replicated", "secrets"),
+	{"core", append(within(internal, "health/...", "leaders", "migrate", "module/...", "peers/...", "replicated",
+		"secrets"),
 		"broker/*/...", "partition/stable/boltfile"), "proto membership raftlog partition base contracts"},
 	// The server is what listeners share. Like them, it reaches stored data only through the contracts.
 	{"server", within(internal, "server/...", "mq/jms", "pulsar/admin"), "proto base contracts"},

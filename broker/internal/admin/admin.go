@@ -9,6 +9,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/controller"
+	"github.com/flotilla-log/flotilla/broker/internal/health"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/server/readiness"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -62,6 +63,8 @@ type Config struct {
 	// View combines the metadata with gossip. Answers also considers broken connections.
 	View    func() controller.View
 	Answers func(api.BrokerID) bool
+	// Health returns what brokers have reported about their disks and links.
+	Health func() health.View
 	// Clients lists this broker's connections.
 	Clients func() []server.ClientInfo
 	// DeleteUserLimits deletes the RabbitMQ limits of a user, which are not in the metadata.

@@ -34,6 +34,7 @@ var (
 // Serve answers other brokers from now on.
 func (ad *Admin) Serve() {
 	methodProblems.Handle(ad.route.Peers, route.Coded(ad.route, ad.cfg.LocalProblems))
+	methodStatus.Handle(ad.route.Peers, route.Coded(ad.route, ad.localStatus))
 	methodElect.Handle(ad.route.Peers, route.Coded(ad.route, ad.onElect))
 	methodTenantClients.Handle(ad.route.Peers, route.Coded(ad.route, ad.onTenantClients))
 	methodClients.Handle(ad.route.Peers, route.Coded(ad.route, ad.onClients))

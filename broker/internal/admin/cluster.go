@@ -15,13 +15,20 @@ import (
 
 // Metadata implements api.Cluster.
 func (ad *Admin) Metadata(topics []string) api.Metadata {
+	m := ad.localMetadata(topics)
+	m.Stale = ad.namesStaleLeader(&m)
+	return m
+}
+
+// localMetadata leaves out the brokers that serve no clients, so that none waits for them.
+func (ad *Admin) localMetadata(topics []string) api.Metadata {
 	s := ad.node.Latest()
 	m := api.Metadata{ClusterID: s.ClusterID, Controller: ad.node.Leader(), Version: s.Version, Level: ad.node.Level()}
 	if m.ClusterID == "" { // the broker has just started, and has not applied its metadata yet
 		m.ClusterID = ad.cfg.Identity.ClusterID()
 	}
 	for _, r := range s.SortedBrokers() {
-		if r.AwaySinceMs == 0 && r.GRPCAddr != "" {
+		if r.AwaySinceMs == 0 && r.GRPCAddr != "" && !ad.cfg.Health().Of(r.ID).Closed {
 			m.Brokers = append(m.Brokers, r.Endpoint())
 		}
 	}
@@ -89,11 +96,11 @@ func (ad *Admin) TopicName(id [16]byte) (string, bool) { return ad.node.Latest()
 // MetadataChanged implements api.Cluster.
 func (ad *Admin) MetadataChanged() <-chan struct{} { return ad.node.Changed() }
 
-// Status implements api.Cluster.
-func (ad *Admin) Status(ctx context.Context) (api.ClusterStatus, error) {
+// localStatus is the status of the cluster as this broker sees it.
+func (ad *Admin) localStatus(ctx context.Context, _ struct{}) (api.ClusterStatus, error) {
 	v := ad.cfg.View()
 	for id := range v.Alive {
-		v.Alive[id] = ad.cfg.Answers(id)
+		v.Alive[id] = ad.runs(id)
 	}
 	st := api.ClusterStatus{
 		ClusterID: v.State.ClusterID, Controller: ad.node.Leader(), Self: ad.route.ID, Version: ad.cfg.Version,
@@ -123,7 +130,8 @@ func (ad *Admin) Status(ctx context.Context) (api.ClusterStatus, error) {
 		st.Problems = append(st.Problems,
 			api.ClusterProblem("the metadata group has no leader: topics and assignments cannot change"))
 	}
-	st.Problems = slices.Concat(st.Problems, controller.GroupProblems(v, servers), ad.Problems(ctx, v))
+	st.Problems = slices.Concat(ad.cfg.Health().Problems(), st.Problems, controller.GroupProblems(v, servers),
+		ad.Problems(ctx, v))
 	st.Warnings = ad.pushWarnings(v.State)
 	return st, nil
 }
@@ -181,7 +189,7 @@ func (ad *Admin) replicaProblems(ctx context.Context, v controller.View) []api.P
 	var g panics.Group
 	g.SetLimit(16)
 	for id, alive := range v.Alive {
-		if !alive {
+		if !alive || ad.isKnownSick(id) {
 			continue
 		}
 		onRecord := ""

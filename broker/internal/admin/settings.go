@@ -105,6 +105,8 @@ func (ad *Admin) texts(s Settings) map[string]string {
 	return map[string]string{
 		metadata.AutoCreateTopics:         strconv.FormatBool(s.AutoCreateTopics),
 		metadata.AutoLeaderRebalance:      strconv.FormatBool(s.AutoBalanceLeaders),
+		metadata.AutoSetAside:             "true",
+		metadata.SetAside:                 "false",
 		metadata.CatchUpRate:              number(s.CatchUpBytesPerSecond),
 		metadata.CompactionRate:           number(s.CompactionBytesPerSecond),
 		metadata.DefaultPartitions:        number(int64(s.DefaultPartitions)),

@@ -35,7 +35,7 @@ type HTTP struct {
 // HandleHTTP makes s serve HTTP.
 func (s *Server) HandleHTTP(h HTTP) {
 	handler := s.Panics.Handler(s.Name, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch err := s.Gate.Admit(r.Context()); {
+		switch err := s.admitHTTP(w, r); {
 		case err == nil:
 			h.Handler.ServeHTTP(w, r)
 		case h.NotReady != nil:
@@ -74,11 +74,20 @@ func (s *Server) HandleHTTP(h HTTP) {
 		srv.HTTP2.MaxReceiveBufferPerConnection = streams * window
 	}
 	s.Transport = Transport{
-		ALPN: alpn, GatesRequests: true,
+		ALPN: alpn, GatesRequests: true, DivertsRequests: true,
 		Serve: func(_ string, l net.Listener) error { return srv.Serve(l) },
 		Drain: func() { _ = srv.Shutdown(s.Aborting) },
 		Close: func() { _ = srv.Close() },
 	}
+}
+
+// admitHTTP ends the connection of a diverted request, so that a load balancer can send the retry to another broker.
+func (s *Server) admitHTTP(w http.ResponseWriter, r *http.Request) error {
+	if err := s.Diverted(ConnOf(r)); err != nil {
+		w.Header().Set("Connection", "close")
+		return err
+	}
+	return s.Gate.Admit(r.Context())
 }
 
 type connKey struct{}

@@ -36,6 +36,8 @@ type Protocol struct {
 	// Reauthenticates keeps a connection open when its certificate expires. The protocol must then refuse requests
 	// until the client has logged in again.
 	Reauthenticates bool
+	// Audience decides when a sick broker sends the protocol's clients away.
+	Audience Audience
 	// Start installs the protocol's handler. It is called only if the protocol has a listener.
 	Start func(*Server, Host) error
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -62,6 +63,9 @@ type Transport struct {
 	// GatesRequests says that the transport applies the readiness gate to each request. Otherwise the Server refuses
 	// connections while the gate is closed.
 	GatesRequests bool
+	// DivertsRequests says that the transport applies Server.Diverted to each request. Otherwise the Server refuses
+	// connections while it diverts clients.
+	DivertsRequests bool
 	// Serve serves the connections of l, each a *Conn, until l is closed.
 	Serve func(listener string, l net.Listener) error
 	// Drain waits for the requests in progress, and Close interrupts them.
@@ -83,6 +87,7 @@ type Server struct {
 	// Pools report the protocol's own memory to the metrics. A protocol may add to them.
 	Pools []func() pool.Usage
 
+	diverted    atomic.Pointer[diversion] // nil: clients are served
 	stop, abort context.CancelFunc
 	mu          sync.Mutex // orders Serve and Stop
 	wg          sync.WaitGroup
@@ -140,6 +145,9 @@ func (s *Server) Serve(listener string, l net.Listener) error {
 	}
 	if !s.Transport.GatesRequests {
 		l = s.Gate.Listener(l)
+	}
+	if !s.Transport.DivertsRequests {
+		l = divertingListener{l, s}
 	}
 	if len(s.Proxies) > 0 { // before Protect: the header precedes TLS, and quotas apply to the real client
 		l = s.acceptProxies(l)

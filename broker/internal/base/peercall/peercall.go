@@ -28,6 +28,8 @@ const (
 	BrokerHistory  = 0x0211
 	BrokerDiagnose = 0x0212
 	BrokerClock    = 0x0214
+	BrokerHealth   = 0x0215
+	BrokerStatus   = 0x0216
 	SecretsKeys    = 0x02E0
 	BrokerAddress  = 0x0970
 	LoadReport     = 0x0A40
@@ -261,6 +263,8 @@ var names = map[uint16]string{
 	BrokerHistory:         "broker.history",
 	BrokerDiagnose:        "broker.diagnose",
 	BrokerClock:           "broker.clock",
+	BrokerHealth:          "broker.health",
+	BrokerStatus:          "broker.status",
 	BrokerAddress:         "broker.address",
 	ClientsList:           "clients.list",
 	ClientsClose:          "clients.close",

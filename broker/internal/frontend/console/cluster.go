@@ -142,6 +142,9 @@ func racksOf(st *api.ClusterStatus, h history) []rack {
 			Emptied: b.State == api.BrokerDraining || b.State == api.BrokerDrained,
 			In:      of(api.ProducedBytes), Out: of(api.ConsumedBytes), DiskFree: of(api.DiskFree), DiskTotal: of(api.DiskTotal),
 		}
+		if card.Good && isSetAside(st, b.ID) {
+			card.State, card.Good = "set aside", false
+		}
 		card.DiskUsed = max(0, card.DiskTotal-card.DiskFree)
 		i := slices.IndexFunc(racks, func(r rack) bool { return r.Name == b.Rack })
 		if i < 0 {
@@ -152,6 +155,12 @@ func racksOf(st *api.ClusterStatus, h history) []rack {
 	}
 	slices.SortFunc(racks, func(x, y rack) int { return cmp.Compare(x.Name, y.Name) })
 	return racks
+}
+
+func isSetAside(st *api.ClusterStatus, id api.BrokerID) bool {
+	return slices.ContainsFunc(st.Problems, func(p api.PartitionProblem) bool {
+		return strings.HasPrefix(p.Problem, fmt.Sprintf("broker %d is set aside", id))
+	})
 }
 
 // fullDisks warns before producers are refused.
@@ -242,11 +251,22 @@ func explain(st *api.ClusterStatus) (troubles, notes []trouble) {
 	return troubles, notes
 }
 
+const (
+	checkDisk    = "Check that broker's disk and its kernel log. The broker returns by itself when the disk recovers."
+	checkNetwork = "Check the network and the firewalls between the peer addresses of the brokers."
+)
+
 // advice says what to do about the problems that a cluster's status names, by words in them.
 var advice = []struct {
 	words, what, next string
 	passing           bool
 }{
+	{words: "it has recovered, and returns", next: "No action needed: this resolves automatically.", passing: true},
+	{words: "has not finished a sync", next: checkDisk},
+	{words: "is slow: a sync takes", next: checkDisk},
+	{words: "cannot reach each other", next: checkNetwork},
+	{words: "cannot reach a majority", next: "Open the console on another broker. " + checkNetwork},
+	{words: "broker.set.aside", next: "Unset that setting to bring the broker back."},
 	{words: "metadata group has no leader",
 		next: "Start the offline brokers: a majority of the metadata voters is required. Producing and consuming " +
 			"continue."},

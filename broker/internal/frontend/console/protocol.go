@@ -15,7 +15,7 @@ const DefaultPort = 7074
 
 // Protocol is the entry for the registry.
 var Protocol = &server.Protocol{
-	Name: "console", Title: "metrics", Listener: Listener,
+	Name: "console", Title: "metrics", Listener: Listener, Audience: server.Operators,
 	DefaultAddr: fmt.Sprintf("127.0.0.1:%d", DefaultPort), // loopback, because metrics name topics
 	AddrFlag:    "metrics-addr",
 	AddrUsage:   "listen address for the web console and Prometheus metrics (/metrics); empty: disabled",

@@ -14,7 +14,7 @@ const DefaultPort = 7070
 
 // Protocol is the entry for the registry.
 var Protocol = &server.Protocol{
-	Name: "grpc", Title: "gRPC", Listener: api.GRPCListener,
+	Name: "grpc", Title: "gRPC", Listener: api.GRPCListener, Audience: server.Leaders,
 	DefaultAddr: fmt.Sprintf(":%d", DefaultPort), AddrUsage: "listen address for gRPC clients",
 	Flags: func(fs *pflag.FlagSet) {
 		fs.String("advertise-grpc-addr", "", "advertised gRPC address; empty: --advertise-host with the listen port")

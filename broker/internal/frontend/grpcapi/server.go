@@ -112,7 +112,7 @@ func newServer(front *server.Server, opts Options) *Server {
 	g := grpcdoor.Handle(front, grpcdoor.Config{
 		Listener: api.GRPCListener, Status: toStatus, Starting: s.admitStarting, Usages: usages, OnThrottled: tell,
 		MaxRequestBytes: opts.MaxMessageBytes + messageOverhead, MaxStreams: opts.MaxStreams,
-		MaxUnsentBytes: opts.MaxUnsentBytes, StallTimeout: opts.StallTimeout, Codec: newCodec,
+		MaxUnsentBytes: opts.MaxUnsentBytes, StallTimeout: opts.StallTimeout, Codec: newCodec, Diverted: s.diverted,
 	}, grpc.ChainUnaryInterceptor(tellThrottle), grpc.InitialWindowSize(1<<20), grpc.InitialConnWindowSize(4<<20))
 	s.unsent, front.SetServing = g.Unsent, s.SetServing
 	front.Transport.Drain = func() {

@@ -34,7 +34,25 @@ func (s *Server) admitStarting(ctx context.Context, method string, who api.Princ
 		method == pb.Cluster_Diagnose_FullMethodName && gate.Operator(who) {
 		return nil
 	}
-	err := gate.Admit(ctx)
+	return refusalOf(method, gate.Admit(ctx))
+}
+
+// diverted implements grpcdoor.Door.Diverted. A sick broker still answers the calls by which operators find the cause
+// and recover the cluster.
+func (s *Server) diverted(method string) error {
+	err := s.front.Diverted(nil)
+	if err == nil || strings.HasPrefix(method, grpcdoor.HealthService) {
+		return nil
+	}
+	switch method {
+	case pb.Cluster_Status_FullMethodName, pb.Cluster_Diagnose_FullMethodName, pb.Recovery_Recover_FullMethodName:
+		return nil
+	}
+	return refusalOf(method, err)
+}
+
+// refusalOf gives a refusal the code that sends the callers of a method to another broker.
+func refusalOf(method string, err error) error {
 	service, _, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/")
 	if err != nil && (service == pb.Groups_ServiceDesc.ServiceName || service == pb.Transactions_ServiceDesc.ServiceName) {
 		return api.Errorf(api.CodeCoordinatorNotAvailable, "%v", err) // makes clients look up the coordinator again

@@ -32,6 +32,10 @@ func (s *service) metadata(ctx context.Context, r *request, req *kmsg.MetadataRe
 		r.conn.log.Debug("closing the connection: metadata is not available yet")
 		return nil
 	}
+	if m.Stale { // after any answer, a client would go on asking this broker
+		r.conn.log.Debug("closing the connection: the metadata is stale")
+		return nil
+	}
 	s.fillCluster(resp, m, r.conn.listener)
 	if req.IncludeClusterAuthorizedOperations {
 		resp.AuthorizedOperations = int32(s.broker.AuthorizedOperations(api.ResourceCluster, api.ClusterName))

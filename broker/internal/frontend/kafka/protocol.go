@@ -14,7 +14,7 @@ const DefaultPort = 9092
 
 // Protocol is the entry for the registry.
 var Protocol = &server.Protocol{
-	Name: "kafka", Title: "Kafka", Listener: api.DefaultKafkaListener,
+	Name: "kafka", Title: "Kafka", Listener: api.DefaultKafkaListener, Audience: server.Leaders,
 	DefaultAddr: fmt.Sprintf(":%d", DefaultPort), Reauthenticates: true,
 	Flags: func(fs *pflag.FlagSet) {
 		fs.String("advertise-kafka-addr", "", "advertised Kafka address; empty: --advertise-host with the listen port")

@@ -40,7 +40,7 @@ const (
 
 // Protocol is the entry for the registry.
 var Protocol = &server.Protocol{
-	Name: "pulsar", Title: "Pulsar", Listener: "PULSAR",
+	Name: "pulsar", Title: "Pulsar", Listener: "PULSAR", Audience: server.Leaders,
 	Flags: func(fs *pflag.FlagSet) {
 		fs.String("advertise-pulsar-addr", "", "host or host:port that Pulsar lookups return for this broker")
 		fs.String("pulsar-max-message-bytes", "5MiB", "largest Pulsar message, batch or chunk")

@@ -111,6 +111,11 @@ func (f *Follower) run() {
 	_, _ = rand.Read(f.nonce[:]) // never fails
 	var silence presence.Silence
 	for f.ctx.Err() == nil {
+		if f.route.SelfUnavailable() {
+			f.loseLease("this broker is set aside")
+			wake.Pause(f.ctx, pollWait)
+			continue
+		}
 		moved, began := f.route.WatchLeaders(), time.Now()
 		err := f.follow(min(pollTimeout+silence.Total(), callTimeout))
 		f.diskFull.Store(lacksSpace(err))

@@ -162,6 +162,9 @@ func askForLink[Req, Resp any](l *link, m calls.Method[Req, Resp], req Req, onFu
 	s := l.service
 	var silence presence.Silence
 	for {
+		if s.Route.SelfUnavailable() {
+			return *new(Resp), mqtt.ErrUnavailable
+		}
 		began := time.Now()
 		ctx, cancel := context.WithTimeout(l.ctx, attemptTimeout)
 		resp, err := ask(ctx, s, m, req)

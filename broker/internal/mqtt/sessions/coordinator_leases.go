@@ -34,6 +34,9 @@ var methodLease = calls.Method[struct{}, uint64]{Number: peercall.MQTTLease, Req
 	Response: calls.Uint[uint64]}
 
 func (s *Service) onLease(context.Context, struct{}) (uint64, error) {
+	if s.Route.SelfUnavailable() {
+		return 0, nil
+	}
 	if l, _ := s.parts(); l != nil && l.ctx.Err() == nil && l.sinceAnswer() < namedFor {
 		return l.opened.Load(), nil
 	}

@@ -25,7 +25,7 @@ import (
 // HeaderBytesMax bounds the headers of a call, which anybody may send. gRPC would take 16 MiB.
 const HeaderBytesMax = 64 << 10
 
-// Door is where all calls of a server come in. Only Gate and Starting are optional.
+// Door is where all calls of a server come in. Only Gate, Starting and Diverted are optional.
 type Door struct {
 	Access   api.Access
 	Logins   api.Authenticator
@@ -37,6 +37,8 @@ type Door struct {
 	// Starting replaces Gate.Admit while the Gate is closed. who is the principal of the connection: passwords and
 	// tokens are not checked before the Gate opens.
 	Starting func(ctx context.Context, method string, who api.Principal) error
+	// Diverted returns the error with which a sick broker refuses a method, or nil.
+	Diverted func(method string) error
 }
 
 // Credentials are for the server's option grpc.Creds.
@@ -133,6 +135,9 @@ func (d *Door) Admit(ctx context.Context, method string) (context.Context, api.S
 func (d *Door) passGate(ctx context.Context, method string, who api.Principal) error {
 	if d.Starting != nil && !d.Gate.IsOpen() {
 		return d.Starting(ctx, method, who)
+	}
+	if d.Diverted != nil && d.Gate.IsOpen() {
+		return d.Diverted(method)
 	}
 	return d.Gate.Admit(ctx)
 }

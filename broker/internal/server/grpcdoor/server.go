@@ -27,6 +27,8 @@ type Config struct {
 	Listener string
 	Status   func(error) error
 	Starting func(ctx context.Context, method string, who api.Principal) error
+	// Diverted is that of the Door. Without it, a sick broker refuses whole connections.
+	Diverted func(method string) error
 	// Usages has the unary methods that use more than time. Those that fetch are interrupted when the session ends.
 	Usages map[string]api.Usage
 	// OnThrottled is called with the time to wait when a quota refuses a call.
@@ -58,7 +60,7 @@ type Server struct {
 func Handle(front *server.Server, cfg Config, opts ...grpc.ServerOption) *Server {
 	s := &Server{front: front, cfg: cfg, door: Door{
 		Access: front.Access, Logins: front.Logins, Gate: front.Gate,
-		Listener: cfg.Listener, Status: cfg.Status, Starting: cfg.Starting,
+		Listener: cfg.Listener, Status: cfg.Status, Starting: cfg.Starting, Diverted: cfg.Diverted,
 	}}
 	if front.Limited() {
 		cfg.MaxUnsentBytes, cfg.StallTimeout = front.Plan.Responses, server.TransferTime(front.Plan.Fetch)
@@ -94,7 +96,7 @@ func Handle(front *server.Server, cfg Config, opts ...grpc.ServerOption) *Server
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
 	}, opts...)...)
 	front.Transport = server.Transport{
-		ALPN: []string{"h2"}, GatesRequests: true,
+		ALPN: []string{"h2"}, GatesRequests: true, DivertsRequests: cfg.Diverted != nil,
 		Serve: func(_ string, l net.Listener) error { return s.Serve(l) },
 		Drain: s.GracefulStop, Close: s.Stop,
 	}

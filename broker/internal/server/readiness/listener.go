@@ -37,12 +37,17 @@ func (l *listener) Accept() (net.Conn, error) {
 			}
 			drainUntil = time.Now().Add(drain)
 		}
-		// Clients retry after a reset. Some take an orderly close for a TLS misconfiguration and give up.
-		if tcp, ok := c.(*net.TCPConn); ok {
-			_ = tcp.SetLinger(0)
-		}
-		_ = c.Close()
+		Reset(c)
 	}
+}
+
+// Reset refuses a new connection. Clients retry after a reset. Some take an orderly close for a TLS misconfiguration
+// and give up.
+func Reset(c net.Conn) {
+	if tcp, ok := c.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0)
+	}
+	_ = c.Close()
 }
 
 func (l *listener) Close() error {

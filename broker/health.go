@@ -1,0 +1,179 @@
+package broker
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/health"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/metrics"
+	"github.com/flotilla-log/flotilla/broker/replicas"
+	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/membership"
+	"github.com/flotilla-log/flotilla/partition/transport"
+)
+
+// healthState connects package health to the broker.
+type healthState struct {
+	view    atomic.Pointer[health.View]
+	applied wake.Notifier
+	// handedOver says that this broker is set aside, and leads no partition.
+	handedOver atomic.Bool
+	timesAside atomic.Int64
+}
+
+func (b *Broker) healthView() health.View {
+	if v := b.health.view.Load(); v != nil {
+		return *v
+	}
+	return nil
+}
+
+func (b *Broker) isUnavailable(id api.BrokerID) bool { return b.healthView().Of(id).Unavailable }
+func (b *Broker) isClosed(id api.BrokerID) bool      { return b.healthView().Of(id).Closed }
+
+// watchHealth starts the monitor. Logging and leadership transfers can wait for a sick disk, so each has a goroutine of
+// its own. The monitor ends before any part closes, because its probes write to the data directory.
+func (b *Broker) watchHealth(context.Context) error {
+	monitor := health.New(health.Config{
+		Self: b.cfg.ID, Peers: b.route.Peers, Disk: b.disk, Situation: b.healthSituation, Reach: b.presence.Reach,
+		Probe: b.probeDisk, Sync: b.route.Sync, Apply: b.applyHealth,
+	})
+	var running sync.WaitGroup
+	running.Go(func() { monitor.Run(b.ctx) })
+	running.Go(b.logHealth)
+	b.wg.Go(b.handOverWhileAside)
+	b.closers = append(b.closers, running.Wait)
+	return nil
+}
+
+func (b *Broker) probeDisk() {
+	if err := b.disk.Probe(b.cfg.Seams.FS, filepath.Join(b.cfg.DataDir, probeFile)); err != nil {
+		b.log.Debug("probing the disk", "error", err)
+	}
+}
+
+func (b *Broker) healthSituation() health.Situation {
+	state, self := b.node.Latest(), b.cfg.ID
+	s := health.Situation{Starting: !b.gate.IsOpen(), Leads: !b.health.handedOver.Load(),
+		Automatic: state.SetsAsideAutomatically(self), Manual: state.IsSetAside(self)}
+	if state.Brokers[self] == nil {
+		return s
+	}
+	voters := map[api.BrokerID]bool{}
+	for _, member := range b.node.Servers() {
+		if member.Voter {
+			voters[member.Broker] = true
+		}
+	}
+	s.Voters = len(voters)
+	for _, r := range state.SortedBrokers() {
+		if r.ID == self || state.IsLost(r.Member()) {
+			continue
+		}
+		member, known := b.members.Load().Member(int32(r.ID))
+		s.Peers = append(s.Peers, health.Peer{ID: r.ID, Contact: b.transport.Contact(metadata.ServerAddress(r.ID)),
+			Voter: voters[r.ID], Left: known && member.State == membership.Left})
+	}
+	return s
+}
+
+// applyHealth passes a view to the elections and the listeners. It takes no lock that is held during disk I/O.
+func (b *Broker) applyHealth(v health.View) {
+	own, before := v.Of(b.cfg.ID), b.healthView().Of(b.cfg.ID)
+	b.health.view.Store(&v)
+	if own.Aside && !before.Aside {
+		b.health.timesAside.Add(1)
+	}
+	standings := map[raft.ServerAddress]transport.Standing{}
+	for id, r := range v {
+		if r.Aside {
+			standings[metadata.ServerAddress(id)] = r.Standing()
+		}
+	}
+	b.transport.SetStandings(standings)
+	b.transport.DeposeStalledLeaders(b.node.Latest().SetsAsideAutomatically(b.cfg.ID))
+	b.divertClients(v)
+	b.health.applied.Notify()
+}
+
+// divertClients keeps the clients that look for leaders for as long as this broker can tell them where those are, or
+// leads a partition that no other broker can take.
+func (b *Broker) divertClients(v health.View) {
+	own := v.Of(b.cfg.ID)
+	var refusal error
+	if own.Aside {
+		refusal = api.Errorf(api.CodeLeaderNotAvailable, "broker %d is set aside: %s; use another broker", b.cfg.ID,
+			v.Cause(b.cfg.ID))
+	}
+	for protocol, front := range b.fronts {
+		if protocol.Audience == server.AnyBroker || protocol.Audience == server.Leaders && own.Closed {
+			front.Divert(refusal, own.Unavailable)
+		} else {
+			front.Divert(nil, false)
+		}
+	}
+}
+
+// awaitHealth waits for the next view. It returns false when the broker stops.
+func (b *Broker) awaitHealth() bool {
+	select {
+	case <-b.health.applied.Wait():
+		return !b.stopping.Load()
+	case <-b.ctx.Done():
+		return false
+	}
+}
+
+// handOverWhileAside transfers leaderships. A transfer needs the disk, so the followers take those of a hanging one.
+func (b *Broker) handOverWhileAside() {
+	leads := func() bool { return slices.ContainsFunc(b.replicas.All(), (*replicas.Replica).Leads) }
+	for b.awaitHealth() {
+		own := b.healthView().Of(b.cfg.ID)
+		if own.Aside && !own.DiskHangs() && (leads() || b.node.IsLeader()) {
+			b.handOver(b.ctx)
+		}
+		b.health.handedOver.Store(own.Aside && !leads())
+	}
+}
+
+// logHealth logs each kind of fault of this broker once, until the broker is healthy again.
+func (b *Broker) logHealth() {
+	logged, wasAside := map[health.Fault]bool{}, false
+	for b.awaitHealth() {
+		v := b.healthView()
+		findings, aside := v.About(b.cfg.ID), v.Of(b.cfg.ID).Aside
+		for _, f := range findings {
+			if !logged[f.Fault] && f.Fault != health.Recovering {
+				logged[f.Fault] = true
+				b.log.Warn(f.Text)
+			}
+		}
+		switch {
+		case aside && !wasAside:
+			b.log.Warn("this broker is set aside: it gives up its leaderships and takes no new clients")
+		case !aside && wasAside:
+			b.log.Info("this broker is in service again")
+		}
+		wasAside = aside
+		if len(findings) == 0 {
+			clear(logged)
+		}
+	}
+}
+
+func (b *Broker) observeHealth(s *metrics.State) {
+	v := b.healthView()
+	s.SetAside = v.Of(b.cfg.ID).Aside
+	s.TimesSetAside = b.health.timesAside.Load()
+	for _, f := range v.Findings() {
+		s.Faults = append(s.Faults, metrics.Fault{Kind: f.Fault.String(), Broker: f.Broker, Peer: f.Peer, For: f.For})
+	}
+}

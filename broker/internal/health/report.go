@@ -1,0 +1,119 @@
+package health
+
+import (
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
+)
+
+// Fault is a reason to set a broker aside. If too many brokers have one, the greater values are set aside. The numbers
+// are part of the protocol between brokers.
+type Fault uint16
+
+// The faults.
+const (
+	None       Fault = 0
+	Recovering Fault = 10 // the broker has not yet been healthy for long enough
+	SlowDisk   Fault = 20
+	Manual     Fault = 30
+	FailedLink Fault = 40
+	HungDisk   Fault = 50
+	CutOff     Fault = 60
+)
+
+// String returns the label of a fault in metrics.
+func (f Fault) String() string {
+	switch f {
+	case None:
+		return "none"
+	case Recovering:
+		return "recovering"
+	case SlowDisk:
+		return "slow_disk"
+	case Manual:
+		return "manual"
+	case FailedLink:
+		return "failed_link"
+	case HungDisk:
+		return "hung_disk"
+	case CutOff:
+		return "cut_off"
+	}
+	return "unknown"
+}
+
+// preventsService reports whether a broker with the fault would leave some requests unanswered.
+func (f Fault) preventsService() bool { return f >= FailedLink }
+
+// Link is a failed link to a running broker.
+type Link struct {
+	Peer api.BrokerID
+	For  time.Duration
+}
+
+// Report is what a broker says about itself. It is immutable.
+type Report struct {
+	Broker api.BrokerID
+	// Sequence orders the reports of a broker. Age is the time for which other brokers have held this one.
+	Sequence uint64
+	Age      time.Duration
+
+	// Stalled and Latency are those of a disktime.Sample. PeerLatency is the latency that a majority achieves.
+	Stalled, Latency, PeerLatency time.Duration
+	// WantsProbes asks idle brokers to measure their disks for a comparison.
+	WantsProbes bool
+	// Unreachable are the brokers with which this one has no working connection in one direction or in both.
+	Unreachable []api.BrokerID
+	FailedLinks []Link
+	// Starting says that the broker has not served clients yet.
+	Starting bool
+
+	// Fault has lasted for FaultFor.
+	Fault    Fault
+	FaultFor time.Duration
+	// Aside says that the broker takes no leadership and no new clients. It has done so for AsideFor. If it is
+	// Recovering, it returns in ReturnsIn.
+	Aside               bool
+	AsideFor, ReturnsIn time.Duration
+	// Unavailable says that it has also disconnected the clients whose requests it would have to forward.
+	Unavailable bool
+	// Closed says that it serves no clients at all.
+	Closed bool
+}
+
+// hasFindings reports whether operators and all other brokers need to know of the report.
+func (r *Report) hasFindings() bool {
+	return r.Fault != None || r.Stalled >= hungAfter || len(r.FailedLinks) > 0
+}
+
+// hasSymptoms reports whether the broker needs the reports of others to decide about itself.
+func (r *Report) hasSymptoms() bool { return r.WantsProbes || len(r.Unreachable) > 0 }
+
+// methodExchange carries the sender's own report, followed by those that it relays, and so does the response.
+var methodExchange = calls.Method[[]Report, []Report]{Number: peercall.BrokerHealth,
+	Request: calls.ListOf(reportFields), Response: calls.ListOf(reportFields)}
+
+func reportFields(f *calls.Fields, r *Report) {
+	calls.Int(f, &r.Broker)
+	calls.Uint(f, &r.Sequence)
+	calls.Int(f, &r.Age)
+	calls.Int(f, &r.Stalled)
+	calls.Int(f, &r.Latency)
+	calls.Int(f, &r.PeerLatency)
+	calls.Bool(f, &r.WantsProbes)
+	calls.List(f, &r.Unreachable, calls.Int)
+	calls.List(f, &r.FailedLinks, func(f *calls.Fields, l *Link) {
+		calls.Int(f, &l.Peer)
+		calls.Int(f, &l.For)
+	})
+	calls.Bool(f, &r.Starting)
+	calls.Uint(f, &r.Fault)
+	calls.Int(f, &r.FaultFor)
+	calls.Bool(f, &r.Aside)
+	calls.Int(f, &r.AsideFor)
+	calls.Int(f, &r.ReturnsIn)
+	calls.Bool(f, &r.Unavailable)
+	calls.Bool(f, &r.Closed)
+}

@@ -1,0 +1,224 @@
+package health
+
+import (
+	"slices"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/health/disktime"
+)
+
+const (
+	// step is the time between two decisions.
+	step = 500 * time.Millisecond
+
+	// A disk is compared with others after a stall of suspectAfter, and hangs after hungAfter. The others must have
+	// been healthy for contrastFor, because disks that stall together do not resume at the same moment.
+	suspectAfter = time.Second
+	hungAfter    = 4 * time.Second
+	contrastFor  = 1500 * time.Millisecond
+
+	// A disk is slow once its syncs have taken slowLatency, and slowFactor times as long as those of a majority, for
+	// slowAfter. It stays so down to half of the latency and of the factor.
+	slowLatency = 10 * time.Millisecond
+	slowFactor  = 8
+	slowAfter   = 10 * time.Second
+
+	// chosenAfter is how long a broker must be the chosen end of a failed link. Links that fail together are not all
+	// reported at the same moment.
+	chosenAfter = time.Second
+
+	// A broker returns when it has been healthy for holdMin. Each relapse within relapseWithin of a return doubles
+	// that time, up to holdMax.
+	holdMin       = 10 * time.Second
+	holdMax       = 32 * holdMin
+	relapseWithin = 10 * time.Minute
+
+	// catchUpMax is how long a broker that was unavailable waits for current metadata before it serves without.
+	catchUpMax = 5 * time.Second
+)
+
+// observation is all that one decision depends on.
+type observation struct {
+	self    api.BrokerID
+	brokers int // including this one
+	// others are the unexpired reports of other brokers.
+	others map[api.BrokerID]*Report
+
+	disk        disktime.Sample
+	unreachable []api.BrokerID
+	failedLinks []Link
+	cutOff      bool
+
+	starting, leads   bool
+	automatic, manual bool // the settings
+	// synced says that the metadata has just been confirmed to be current.
+	synced bool
+}
+
+// rule decides about one broker. It has no clock and does no I/O. The zero value is a healthy broker.
+type rule struct {
+	last Report
+
+	// These are the times for which a condition has held without a break.
+	peersSync, slower, chosen, inService time.Duration
+
+	hold        time.Duration // of the present or the last time aside
+	holdLeft    time.Duration
+	catchUpLeft time.Duration
+}
+
+// lasted adds a step to the time for which a condition has held.
+func lasted(before time.Duration, holds bool) time.Duration {
+	if holds {
+		return before + step
+	}
+	return 0
+}
+
+// decide returns the broker's next report.
+func (u *rule) decide(o *observation) Report {
+	r := Report{Broker: o.self, Stalled: o.disk.Stalled, Latency: o.disk.Latency, PeerLatency: o.peerLatency(),
+		Unreachable: o.unreachable, FailedLinks: o.failedLinks, Starting: o.starting}
+	u.peersSync = lasted(u.peersSync, r.PeerLatency > 0 && r.PeerLatency < suspectAfter)
+	u.slower = lasted(u.slower, u.isSlower(&r))
+	u.chosen = lasted(u.chosen, u.isChosenEnd(o, r))
+
+	r.Fault = u.fault(o)
+	r.Aside = o.allows(r.Fault)
+	u.countHold(&r)
+	u.countCatchUp(o, &r)
+	if r.Fault == Recovering && !r.Aside {
+		r.Fault = None
+	}
+	r.Closed = r.Unavailable && (r.Fault == HungDisk || !o.leads)
+	r.FaultFor = lasted(u.last.FaultFor, r.Fault != None && r.Fault == u.last.Fault)
+	r.AsideFor = lasted(u.last.AsideFor, r.Aside)
+	suspect := o.disk.Stalled >= suspectAfter || o.disk.InUse && o.disk.Latency >= slowLatency
+	r.WantsProbes = o.brokers > 2 && (suspect || u.slower > 0 || r.Fault == Recovering)
+	u.last = r
+	return r
+}
+
+// peerLatency returns the latency that the disks of a majority achieve without this one, or 0 if too few have told
+// theirs. A large cluster is represented by the brokers that have reported.
+func (o *observation) peerLatency() time.Duration {
+	var latencies []time.Duration
+	for _, r := range o.others {
+		if r.Latency > 0 && r.Stalled < suspectAfter {
+			latencies = append(latencies, r.Latency)
+		}
+	}
+	majority := max(min(o.brokers, comparedWith), len(o.others)+1)/2 + 1
+	if len(latencies) < majority {
+		return 0
+	}
+	slices.Sort(latencies)
+	return latencies[majority-1]
+}
+
+func (u *rule) isSlower(r *Report) bool {
+	limit := max(slowLatency, slowFactor*r.PeerLatency)
+	if u.slower >= slowAfter {
+		limit /= 2
+	}
+	return r.PeerLatency > 0 && max(r.Latency, r.Stalled) >= limit
+}
+
+func (u *rule) isChosenEnd(o *observation, own Report) bool {
+	own.Aside = u.last.Aside
+	reports := []*Report{&own}
+	for _, r := range o.others {
+		reports = append(reports, r)
+	}
+	return slices.Contains(chooseEnds(reports), o.self)
+}
+
+// fault returns the greatest fault that the broker has.
+func (u *rule) fault(o *observation) Fault {
+	alone := u.peersSync >= contrastFor || u.last.Fault == HungDisk
+	switch {
+	case o.manual && !o.automatic:
+		return Manual
+	case o.cutOff && !o.starting:
+		return CutOff
+	case o.disk.Stalled >= hungAfter && alone:
+		return HungDisk
+	case u.chosen >= chosenAfter:
+		return FailedLink
+	case o.manual:
+		return Manual
+	case u.slower >= slowAfter:
+		return SlowDisk
+	case u.holdLeft > 0:
+		return Recovering
+	}
+	return None
+}
+
+// allows reports whether this broker may be aside for a fault.
+func (o *observation) allows(f Fault) bool {
+	switch {
+	case f == None, f != Manual && !o.automatic:
+		return false
+	case f == CutOff:
+		return true
+	}
+	out := 1
+	for _, r := range o.others {
+		precedes := r.Fault > f || r.Fault == f && r.Broker > o.self
+		if r.Aside && precedes {
+			out++
+		}
+	}
+	if f < Manual { // this broker works, so it is needed in the place of those that are down
+		for _, id := range o.unreachable {
+			if o.others[id] == nil {
+				out++
+			}
+		}
+	}
+	return 2*out < o.brokers
+}
+
+// countHold keeps the time for which the broker stays aside after its fault.
+func (u *rule) countHold(r *Report) {
+	switch {
+	case !r.Aside, r.Fault == Manual:
+		u.holdLeft = 0
+	case r.Fault == Recovering:
+		if u.slower == 0 { // or else the disk has not recovered
+			u.holdLeft -= step
+		}
+		r.ReturnsIn = u.holdLeft + step
+	default:
+		if u.holdLeft == 0 {
+			u.hold = min(max(2*u.hold, holdMin), holdMax)
+		}
+		u.holdLeft = u.hold
+	}
+	u.inService = lasted(u.inService, u.holdLeft == 0)
+	if u.inService >= relapseWithin {
+		u.hold = 0
+	}
+}
+
+// countCatchUp keeps a broker unavailable after its fault until it has the changes of the metadata that it has missed.
+func (u *rule) countCatchUp(o *observation, r *Report) {
+	switch {
+	case r.Aside && r.Fault.preventsService():
+		u.catchUpLeft = catchUpMax
+	case o.synced:
+		u.catchUpLeft = 0
+	default:
+		u.catchUpLeft = max(u.catchUpLeft-step, 0)
+	}
+	r.Unavailable = u.catchUpLeft > 0
+	if r.Unavailable && !r.Aside {
+		r.Aside = true
+		r.Fault = Recovering
+	}
+}
+
+// awaitsMetadata reports whether only old metadata keeps the broker unavailable.
+func (u *rule) awaitsMetadata() bool { return u.catchUpLeft > 0 && u.catchUpLeft < catchUpMax }
