@@ -34,8 +34,9 @@ func clusterStatusCommand(a *cli.App) *cobra.Command {
 		Long: `Show brokers, their state, and partitions with problems.
 
 With --check, the exit code is 7 if a broker has failed, left, is not ready or does not respond, if
-there is no controller, if a partition has a problem, or while a lost disk is being rebuilt. Wait
-for the check to pass before you stop the next broker or replace its disk.`,
+a broker is sick or set aside, if there is no controller, if a partition has a problem, or while a
+lost disk is being rebuilt. Wait for the check to pass before you stop the next broker or replace
+its disk.`,
 		Example: "  flotilla cluster status\n  flotilla cluster status --check -o json >/dev/null && echo all well",
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -44,9 +45,14 @@ for the check to pass before you stop the next broker or replace its disk.`,
 				if err != nil {
 					return err
 				}
+				onlyStatus := isSetAside(&s, s.BrokerID) // that broker may refuse other requests
+				s = majorityStatus(cmd.Context(), a, s)
+				findCutOff(cmd.Context(), a, &s)
 				view := ClusterToJSON(&s)
-				view.addStorage(cmd.Context(), admin)
-				view.addDisks(cmd.Context(), admin)
+				if !onlyStatus {
+					view.addStorage(cmd.Context(), admin)
+					view.addDisks(cmd.Context(), admin)
+				}
 				if err := a.Emit(view, func(w io.Writer) { WriteCluster(w, view) }); err != nil {
 					return err
 				}
