@@ -138,8 +138,6 @@ func (u *rule) isChosenEnd(o *observation, own Report) bool {
 func (u *rule) fault(o *observation) Fault {
 	alone := u.peersSync >= contrastFor || u.last.Fault == HungDisk
 	switch {
-	case o.manual && !o.automatic:
-		return Manual
 	case o.cutOff && !o.starting:
 		return CutOff
 	case o.disk.Stalled >= hungAfter && alone:
@@ -159,7 +157,7 @@ func (u *rule) fault(o *observation) Fault {
 // allows reports whether this broker may be aside for a fault.
 func (o *observation) allows(f Fault) bool {
 	switch {
-	case f == None, f != Manual && !o.automatic:
+	case f == None, !o.manual && !o.automatic:
 		return false
 	case f == CutOff:
 		return true
