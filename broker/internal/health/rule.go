@@ -34,6 +34,9 @@ const (
 	holdMax       = 32 * holdMin
 	relapseWithin = 10 * time.Minute
 
+	// reconnectTime is how long after its fault a broker takes no other for down. Its links return one after the other.
+	reconnectTime = 3 * time.Second
+
 	// catchUpMax is how long a broker that was unavailable waits for current metadata before it serves without.
 	catchUpMax = 5 * time.Second
 )
@@ -85,7 +88,8 @@ func (u *rule) decide(o *observation) Report {
 	u.chosen = lasted(u.chosen, u.isChosenEnd(o, r))
 
 	r.Fault = u.fault(o)
-	r.Aside = o.allows(r.Fault)
+	reconnecting := r.Fault == Recovering && u.hold-u.holdLeft < reconnectTime
+	r.Aside = o.allows(r.Fault, r.Fault < Manual && !reconnecting)
 	u.countHold(&r)
 	u.countCatchUp(o, &r)
 	if r.Fault == Recovering && !r.Aside {
@@ -154,8 +158,9 @@ func (u *rule) fault(o *observation) Fault {
 	return None
 }
 
-// allows reports whether this broker may be aside for a fault.
-func (o *observation) allows(f Fault) bool {
+// allows reports whether this broker may be aside for a fault. One that works is needed in the place of brokers that
+// are down.
+func (o *observation) allows(f Fault, works bool) bool {
 	switch {
 	case f == None, !o.manual && !o.automatic:
 		return false
@@ -169,7 +174,7 @@ func (o *observation) allows(f Fault) bool {
 			out++
 		}
 	}
-	if f < Manual { // this broker works, so it is needed in the place of those that are down
+	if works {
 		for _, id := range o.unreachable {
 			if o.others[id] == nil {
 				out++

@@ -40,7 +40,7 @@ func TestSlowDiskKeepsItsClients(t *testing.T) {
 	sick.latency = slowLatency - time.Millisecond
 	m.stays(time.Minute, 1)
 	m.brokers[0].crashed = true // now the cluster needs the slow one
-	m.within(lifetime + step)
+	m.within(lifetime + reconnectTime + step)
 }
 
 func TestNothingMoves(t *testing.T) {
@@ -87,6 +87,19 @@ func TestFlappingBrokerStaysAsideForLonger(t *testing.T) {
 	}
 	m.stays(relapseWithin)
 	relapse(holdMin)
+}
+
+func TestBrokerStaysAsideWhileItsLinksReturn(t *testing.T) {
+	m := newModel(t, 3)
+	m.sever(0, 1)
+	m.sever(0, 2)
+	m.within(cutOffAfter, 0)
+	m.stays(time.Minute, 0)
+	clear(m.cut)
+	m.sever(0, 2)
+	m.stays(time.Second, 0)
+	clear(m.cut)
+	m.stays(holdMin-time.Second, 0)
 }
 
 func TestWorseFaultTakesThePlace(t *testing.T) {
