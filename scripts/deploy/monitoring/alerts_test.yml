@@ -64,6 +64,25 @@ tests:
             exp_annotations:
               summary: "the quorum of the metadata is lost: start the missing brokers, or recover the cluster"
               runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillaquorumlost
+  - interval: 1m
+    name: brokers are sick
+    input_series:
+      - {series: 'flotilla_cluster_fault_seconds{job="f", instance="a", fault="hung_disk", broker="2"}', values: '30'}
+      - {series: 'flotilla_cluster_fault_seconds{job="f", instance="b", fault="hung_disk", broker="2"}', values: '29'}
+      - {series: 'flotilla_cluster_fault_seconds{job="f", instance="a", fault="failed_link", broker="1", peer="3"}', values: '45'}
+      - {series: 'flotilla_cluster_fault_seconds{job="f", instance="a", fault="manual", broker="4"}', values: '600'}
+    alert_rule_test:
+      - eval_time: 0m
+        alertname: FlotillaBrokerSick
+        exp_alerts:
+          - exp_labels: {severity: warning, job: f, fault: hung_disk, broker: "2"}
+            exp_annotations:
+              summary: "the disk of broker 2 has not finished a sync for 30s"
+              runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillabrokersick
+          - exp_labels: {severity: warning, job: f, fault: failed_link, broker: "1", peer: "3"}
+            exp_annotations:
+              summary: "brokers 1 and 3 have not reached each other for 45s"
+              runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillabrokersick
   - interval: 1h
     name: the background check does not get through
     input_series:

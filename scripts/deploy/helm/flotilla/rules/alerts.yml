@@ -30,6 +30,16 @@ groups:
         annotations:
           summary: "{{ $value }} brokers are unreachable"
           runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillabrokeraway
+      - alert: FlotillaBrokerSick
+        expr: max by (job, fault, broker, peer) (flotilla_cluster_fault_seconds{fault!~"manual|recovering"}) >= 30
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ if eq $labels.fault "failed_link" }}brokers {{ $labels.broker }} and {{ $labels.peer }} have not reached each other
+            {{- else if eq $labels.fault "hung_disk" }}the disk of broker {{ $labels.broker }} has not finished a sync
+            {{- else if eq $labels.fault "slow_disk" }}the disk of broker {{ $labels.broker }} has been slow
+            {{- else }}broker {{ $labels.broker }} has been cut off{{ end }} for {{ $value | humanizeDuration }}
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillabrokersick
       - alert: FlotillaUnderReplicated
         expr: sum by (job) (flotilla_under_replicated_partitions) > 0
         for: 10m
