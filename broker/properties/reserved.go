@@ -24,6 +24,9 @@ const (
 	PulsarEscape = "pulsar:property:"
 )
 
+// MQTTExtraTopics is the header with the further topic names by which MQTT subscriptions match a record.
+const MQTTExtraTopics = "mqtt-extra-topics"
+
 // reservation describes the headers with a name or a prefix.
 type reservation struct {
 	name   string
@@ -50,6 +53,7 @@ var reserved = [...]reservation{
 	{name: MQTTCorrelationData, internal: true, escapedBy: MQTT},
 	{name: MQTTResponseTopic, internal: true, escapedBy: MQTT},
 	{name: MQTTExpiry, internal: true, escapedBy: MQTT},
+	{name: MQTTExtraTopics, internal: true, escapedBy: MQTT},
 	{name: "mqtt-", prefix: true, escapedBy: MQTT},
 	{name: PulsarEscape, prefix: true, escapedBy: Pulsar},
 	{name: "pulsar:", prefix: true, internal: true, escapedBy: Pulsar},

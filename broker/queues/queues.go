@@ -315,9 +315,10 @@ func (q *Queues) ledHere(topic string) ([]partition, error) {
 	return out, nil
 }
 
-// routesOnExpiry reports whether a paused topic holds the scheduled messages of JMS topics, and was not restored apart
+// routesOnExpiry reports whether a paused topic holds scheduled or delayed messages, and was not restored apart
 // from the cluster that has their routes. Its messages are delivered by expiring, so their expiry must not pause.
 func routesOnExpiry(s *metadata.State, t *metadata.Topic) bool {
 	withCluster := t.Origin == nil || !t.Origin.Paused || s.Restored != nil && s.Restored.Backup == t.Origin.Backup
-	return withCluster && t.Incarnation != 0 && tenancy.Local(t.Name) == destination.SchedulerQueue
+	_, schedules := destination.SchedulerOf(tenancy.Local(t.Name))
+	return withCluster && t.Incarnation != 0 && schedules
 }

@@ -4,7 +4,7 @@ package feature
 // brokers support.
 const (
 	Oldest = Base
-	Newest = Level(11)
+	Newest = Level(12)
 )
 
 // The table: each feature is the first level that allows it.
@@ -233,8 +233,6 @@ const (
 	// Tables: the iceberg.* settings, the state of tables in the catalog, and the call that converts records.
 	Tables Level = 10
 
-	// Levels up to 10 are released and frozen. New features take level 11 until that is released too.
-
 	// ResumedProducers: a producer's first batch in a partition may have any sequence number. An older leader assumes
 	// that it has 0. It would take a batch that such a one has overtaken for a duplicate, and acknowledge it unstored.
 	ResumedProducers Level = 11
@@ -250,6 +248,20 @@ const (
 
 	// TableColumns: the columns of Iceberg tables that older brokers would not fill, such as those of keys.
 	TableColumns Level = 11
+
+	// Levels up to 11 are released and frozen. New features take level 12 until that is released too.
+
+	// DelayedRouting: a message to a delayed-message exchange waits in a queue, and is routed when it is due.
+	DelayedRouting Level = 12
+
+	// ExtraRoutingKeys: records hold the BCC keys for their dead letters, and the CC and BCC keys for MQTT subscribers.
+	ExtraRoutingKeys Level = 12
+
+	// PulsarCreation: Pulsar topics with abbreviated names, and the call with which a lookup finds an expected topic.
+	PulsarCreation Level = 12
+
+	// OffsetRetention: a commit may ask that its group's offsets be kept for longer than the brokers' retention.
+	OffsetRetention Level = 12
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.

@@ -199,6 +199,7 @@ const (
 	PulsarAlter    = 0x0940
 	PulsarDescribe = 0x0941
 	PulsarSkipTo   = 0x0942
+	PulsarExpected = 0x0943
 	PulsarTxnBegin = 0x0950
 	PulsarTxnLook  = 0x0951
 	PulsarTxnEnd   = 0x0952
@@ -387,6 +388,7 @@ var names = map[uint16]string{
 	PulsarAlter:           "pulsar.alter",
 	PulsarDescribe:        "pulsar.describe",
 	PulsarSkipTo:          "pulsar.skip-to",
+	PulsarExpected:        "pulsar.expected",
 	PulsarTxnBegin:        "pulsar.txn-begin",
 	PulsarTxnLook:         "pulsar.txn-look",
 	PulsarTxnEnd:          "pulsar.txn-end",

@@ -136,11 +136,14 @@ func cutWildcard(key string) (prefix, wildcard string) {
 	return key, ""
 }
 
-// Behind returns the access to JMS topics that an operation on one of their queues amounts to, in any protocol. topic
-// is the name under which ACLs know the queue, without its tenant.
+// Behind returns the access to JMS topics or exchanges that an operation on one of their queues amounts to, in any
+// protocol. topic is the name under which ACLs know the queue, without its tenant.
 func Behind(op api.Operation, topic string) (_ Access, ok bool) {
 	a := Access{Op: op, Scope: TopicsLike, Name: Name{DefaultVHost, AnyKey}}
-	if topic == SchedulerQueue { // whoever writes to it can send in the name of any user
+	if name, ok := SchedulerOf(topic); ok { // whoever writes to it can send in the name of any user
+		if name.Name == DelayQueue {
+			a = Access{Op: op, Scope: EveryQueue, Name: Name{VHost: name.VHost}, Use: ACLsOnly}
+		}
 		if op != api.OpRead && op != api.OpDelete {
 			a.Scope = Reserved
 		}

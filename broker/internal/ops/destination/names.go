@@ -24,6 +24,8 @@ const (
 	SubscriptionPrefix = "jms.subscription."
 	// SchedulerQueue holds the scheduled messages of JMS topics, with the names of their senders.
 	SchedulerQueue = "jms.scheduled-messages"
+	// DelayQueue holds the messages of the delayed-message exchanges of its virtual host.
+	DelayQueue = "amq.delayed-messages"
 	// consumerPrefix begins the names of the queues of virtual topics.
 	consumerPrefix = "Consumer."
 )
@@ -50,6 +52,19 @@ type Name struct{ VHost, Name string }
 func (n Name) Topic() string {
 	k, vhost := tenancy.Split(n.VHost)
 	return k.Prefix() + topicname.OfQueue(vhost, n.Name)
+}
+
+// SchedulerOf returns the SchedulerQueue or DelayQueue that a topic stores. topic has no tenant.
+func SchedulerOf(topic string) (_ Name, ok bool) {
+	if topic == SchedulerQueue || topic == DelayQueue {
+		return Name{DefaultVHost, topic}, true
+	}
+	host, ok := strings.CutSuffix(topic, "."+DelayQueue)
+	if !ok {
+		return Name{}, false
+	}
+	vhost, _ := topicname.UnescapeQueue(strings.TrimPrefix(host, VHostPrefix))
+	return Name{vhost, DelayQueue}, topicname.OfQueue(vhost, DelayQueue) == topic
 }
 
 // VirtualTopic returns the JMS topic that feeds a queue named Consumer.NAME.VirtualTopic.REST.
