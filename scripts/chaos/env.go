@@ -13,6 +13,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/scripts/chaos/history"
+	"github.com/flotilla-log/flotilla/scripts/internal/netns"
 	"github.com/flotilla-log/flotilla/scripts/measure"
 	"github.com/flotilla-log/flotilla/scripts/procs"
 )
@@ -27,7 +28,7 @@ const (
 // env is what a scenario acts on. Its methods are for the one goroutine that plays the scenario.
 type env struct {
 	cluster *procs.Cluster
-	net     *network // nil: on loopback
+	net     *netns.Network // nil: on loopback
 	client  *client.Client
 	rec     *history.Recorder
 	rnd     *rand.Rand
@@ -46,11 +47,11 @@ func newEnv(s scenario, o options, rnd *rand.Rand) (e *env, err error) {
 	e = &env{rnd: rnd, n: startingBrokers}
 	cfg := procs.Config{Binary: cmp.Or(o.from, o.binary), Brokers: s.brokers(), Expect: startingBrokers,
 		Extra: s.brokerFlags()}
-	if namespaced() {
-		if e.net, err = newNetwork(cfg.Brokers); err != nil {
+	if netns.Entered() {
+		if e.net, err = netns.New(cfg.Brokers); err != nil {
 			return nil, err
 		}
-		cfg.Hosts, cfg.Wrap = e.net.hosts, e.net.wrap
+		cfg.Hosts, cfg.Wrap = e.net.Hosts, e.net.Wrap
 		cfg.Extra = append(cfg.Extra, "--insecure") // nobody else is in these networks
 	}
 	if e.cluster, err = procs.NewCluster(cfg); err != nil {
@@ -69,7 +70,7 @@ func (e *env) close() error {
 		err = errors.Join(err, e.cluster.Close())
 	}
 	if e.net != nil {
-		e.net.close()
+		e.net.Close()
 	}
 	return err
 }
@@ -175,11 +176,11 @@ func (e *env) problem(ctx context.Context) string {
 
 // isolate cuts a broker off from all others, both ways or one.
 func (e *env) isolate(i int, out, in bool) error {
-	return e.links(i, out, in, e.net.cut)
+	return e.links(i, out, in, e.net.Cut)
 }
 
 func (e *env) heal(i int, out, in bool) error {
-	return e.links(i, out, in, e.net.mend)
+	return e.links(i, out, in, e.net.Mend)
 }
 
 func (e *env) links(i int, out, in bool, do func(from, to int) error) error {

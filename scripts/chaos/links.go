@@ -50,10 +50,10 @@ func (e *env) everyLink() []link {
 func (e *env) lose(ctx context.Context, d time.Duration, percent int, links []link) error {
 	var errs []error
 	for _, l := range links {
-		errs = append(errs, e.net.lose(l.from, l.to, percent))
+		errs = append(errs, e.net.Lose(l.from, l.to, percent))
 	}
 	errs = append(errs, measure.Pause(ctx, d))
-	lost, err := e.net.loseNothing()
+	lost, err := e.net.LoseNothing()
 	e.struck += lost
 	return errors.Join(append(errs, err)...)
 }
@@ -69,11 +69,11 @@ func slow(name string, victims func(*env, context.Context) []int, rate string) f
 		err := e.fault(ctx, name, victim, func() error {
 			var errs []error
 			for _, i := range chosen {
-				errs = append(errs, e.net.slow(i, rate))
+				errs = append(errs, e.net.Slow(i, rate))
 			}
 			errs = append(errs, measure.Pause(ctx, 6*time.Second))
 			for _, i := range chosen {
-				errs = append(errs, e.net.fast(i))
+				errs = append(errs, e.net.Fast(i))
 			}
 			return errors.Join(errs...)
 		})

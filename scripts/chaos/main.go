@@ -23,6 +23,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/flotilla-log/flotilla/scripts/internal/netns"
 )
 
 type options struct {
@@ -50,7 +52,7 @@ func main() {
 	flag.StringVar(&o.keep, "keep", "", "directory to which the brokers' logs are copied when a scenario fails")
 	flag.BoolVar(&o.gaps, "gaps", false, "print every gap")
 	flag.Parse()
-	if err := enterNamespaces(); err != nil {
+	if err := netns.Enter(); err != nil {
 		fmt.Fprintln(os.Stderr, "chaos: no namespaces, so on loopback:", err)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

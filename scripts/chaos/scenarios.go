@@ -10,6 +10,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/scripts/chaos/history"
+	"github.com/flotilla-log/flotilla/scripts/internal/netns"
 	"github.com/flotilla-log/flotilla/scripts/measure"
 )
 
@@ -52,7 +53,7 @@ func (s scenario) settings() map[string]string {
 
 // notPossible says why the scenario cannot be run here; empty if it can.
 func (s scenario) notPossible() string {
-	if s.isolated && !namespaced() {
+	if s.isolated && !netns.Entered() {
 		return "it needs network namespaces (Linux, root)"
 	}
 	for _, tool := range s.tools {
@@ -447,11 +448,11 @@ func flap(ctx context.Context, e *env) error {
 		for range 8 {
 			from := e.rnd.IntN(startingBrokers)
 			to := (from + 1 + e.rnd.IntN(startingBrokers-1)) % startingBrokers
-			if err := e.net.cut(from, to); err != nil {
+			if err := e.net.Cut(from, to); err != nil {
 				return err
 			}
 			err := measure.Pause(ctx, time.Duration(100+e.rnd.IntN(1400))*time.Millisecond)
-			if err := errors.Join(err, e.net.mend(from, to)); err != nil {
+			if err := errors.Join(err, e.net.Mend(from, to)); err != nil {
 				return err
 			}
 			if err := measure.Pause(ctx, time.Duration(e.rnd.IntN(300))*time.Millisecond); err != nil {

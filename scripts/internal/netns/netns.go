@@ -1,4 +1,5 @@
-package main
+// Package netns runs brokers in network namespaces, and makes the links between them fail. It needs Linux and root.
+package netns
 
 import (
 	"encoding/binary"
@@ -17,12 +18,13 @@ import (
 // insideEnv tells the program, started again, that it is in namespaces of its own.
 const insideEnv = "CHAOS_INSIDE"
 
-func namespaced() bool { return os.Getenv(insideEnv) != "" }
+// Entered reports whether the program runs in the namespaces that Enter made.
+func Entered() bool { return os.Getenv(insideEnv) != "" }
 
-// enterNamespaces starts the program again as the same process, in a network and a mount namespace of its own: whatever
+// Enter starts the program again as the same process, in a network and a mount namespace of its own: whatever
 // it sets up there is gone when it ends, however it ends. An error says that this is not possible here.
-func enterNamespaces() error {
-	if namespaced() {
+func Enter() error {
+	if Entered() {
 		return command("ip", "link", "set", "lo", "up")
 	}
 	for _, tool := range []string{"unshare", "nsenter", "ip"} {
@@ -53,9 +55,9 @@ func command(argv ...string) error {
 	return nil
 }
 
-// network gives each broker a network namespace with two links: one to clients, one to the other brokers, each on a
+// Network gives each broker a network namespace with two links: one to clients, one to the other brokers, each on a
 // bridge. So a broker can be cut off from its peers while clients still reach it.
-type network struct {
+type Network struct {
 	holders []*exec.Cmd // a process in each namespace, which keeps it
 }
 
@@ -65,11 +67,15 @@ const (
 	nowhere   = "02:00:00:00:00:fe" // an Ethernet address that nobody has
 )
 
-func newNetwork(brokers int) (n *network, err error) {
-	n = &network{}
+// New makes the namespaces of some brokers. Enter must have succeeded.
+func New(brokers int) (n *Network, err error) {
+	if !Entered() {
+		return nil, errors.New("the program has no network namespace of its own")
+	}
+	n = &Network{}
 	defer func() {
 		if err != nil {
-			n.close()
+			n.Close()
 		}
 	}()
 	if err := setUpBridges(); err != nil {
@@ -85,15 +91,16 @@ func newNetwork(brokers int) (n *network, err error) {
 
 func setUpBridges() error {
 	return errors.Join(
-		command("ip", "link", "add", "clients", "type", "bridge"),
+		// Without an address of its own, a bridge takes that of a port, and Unplug would change it.
+		command("ip", "link", "add", "clients", "address", "02:00:00:00:00:fd", "type", "bridge"),
 		command("ip", "addr", "add", clientNet+"254/24", "dev", "clients"),
 		command("ip", "link", "set", "clients", "up"),
 		command("ip", "link", "add", "peers", "type", "bridge"), command("ip", "link", "set", "peers", "up"))
 }
 
-func (n *network) add(i int) error {
+func (n *Network) add(i int) error {
 	holder := exec.Command("sleep", "infinity")
-	holder.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	holder.SysProcAttr = holderAttributes()
 	if err := holder.Start(); err != nil {
 		return err
 	}
@@ -103,7 +110,7 @@ func (n *network) add(i int) error {
 }
 
 // link connects a broker's namespace to a bridge; the link has the bridge's name inside.
-func (n *network) link(i int, bridge, net string) error {
+func (n *Network) link(i int, bridge, net string) error {
 	outer := fmt.Sprintf("%s%d", bridge, i+1)
 	pid := fmt.Sprint(n.holders[i].Process.Pid)
 	return errors.Join(
@@ -113,32 +120,40 @@ func (n *network) link(i int, bridge, net string) error {
 		n.inside(i, "ip", "link", "set", bridge, "up"))
 }
 
-// wrap makes a command run in a broker's namespace, as the same process.
-func (n *network) wrap(i int, argv []string) []string {
+// Wrap makes a command run in a broker's namespace, as the same process.
+func (n *Network) Wrap(i int, argv []string) []string {
 	return append([]string{"nsenter", fmt.Sprintf("--net=/proc/%d/ns/net", n.holders[i].Process.Pid), "--"}, argv...)
 }
 
-func (n *network) inside(i int, argv ...string) error { return command(n.wrap(i, argv)...) }
+func (n *Network) inside(i int, argv ...string) error { return command(n.Wrap(i, argv)...) }
 
-func (n *network) hosts(i int) procs.Addresses {
+// ClientHost is the address at which clients reach broker i.
+func ClientHost(i int) string { return fmt.Sprint(clientNet, i+1) }
+
+// PeerHost is the address at which other brokers reach broker i.
+func PeerHost(i int) string { return fmt.Sprint(peerNet, i+1) }
+
+// Hosts is for procs.Config.
+func (n *Network) Hosts(i int) procs.Addresses {
 	return procs.Addresses{GRPC: fmt.Sprint(clientNet, i+1, ":7070"), Peer: fmt.Sprint(peerNet, i+1, ":7071"),
 		Gossip: fmt.Sprint(peerNet, i+1, ":7072")}
 }
 
-// cut loses whatever one broker sends to another, in this direction alone: it goes to an Ethernet address that nobody
+// Cut loses whatever one broker sends to another, in this direction alone: it goes to an Ethernet address that nobody
 // has.
-func (n *network) cut(from, to int) error {
+func (n *Network) Cut(from, to int) error {
 	return n.inside(from, "ip", "neigh", "replace", fmt.Sprint(peerNet, to+1), "lladdr", nowhere, "nud", "permanent",
 		"dev", "peers")
 }
 
-func (n *network) mend(from, to int) error {
+// Mend ends Cut.
+func (n *Network) Mend(from, to int) error {
 	return n.inside(from, "ip", "neigh", "del", fmt.Sprint(peerNet, to+1), "dev", "peers")
 }
 
-// lose makes a share of the packets that one broker sends to another get lost, in this direction alone. It needs no
+// Lose makes a share of the packets that one broker sends to another get lost, in this direction alone. It needs no
 // netem: a filter of classic BPF drops them at random.
-func (n *network) lose(from, to, percent int) error {
+func (n *Network) Lose(from, to, percent int) error {
 	if err := n.inside(from, "tc", "qdisc", "replace", "dev", "peers", "clsact"); err != nil {
 		return err
 	}
@@ -161,11 +176,11 @@ func dropRandomly(to [4]byte, percent int) string {
 		binary.BigEndian.Uint32(to[:]), uint32(randomWord), uint64(math.MaxUint32)*uint64(percent)/100, drop, uint32(pass))
 }
 
-// loseNothing ends what lose began, everywhere, and tells how many packets were lost.
-func (n *network) loseNothing() (lost int, err error) {
+// LoseNothing ends what Lose began, everywhere, and tells how many packets were lost.
+func (n *Network) LoseNothing() (lost int, err error) {
 	var errs []error
 	for i := range n.holders {
-		argv := n.wrap(i, []string{"tc", "-s", "qdisc", "show", "dev", "peers", "clsact"})
+		argv := n.Wrap(i, []string{"tc", "-s", "qdisc", "show", "dev", "peers", "clsact"})
 		out, err := exec.Command(argv[0], argv[1:]...).Output()
 		if err != nil || !strings.Contains(string(out), "clsact") {
 			errs = append(errs, err)
@@ -181,15 +196,29 @@ func (n *network) loseNothing() (lost int, err error) {
 	return lost, errors.Join(errs...)
 }
 
-// slow limits what a broker sends to its peers to a rate, as tc has it, with a queue of half a second.
-func (n *network) slow(i int, rate string) error {
+// Slow limits what a broker sends to its peers to a rate, as tc has it, with a queue of half a second.
+func (n *Network) Slow(i int, rate string) error {
 	return n.inside(i, "tc", "qdisc", "replace", "dev", "peers", "root", "tbf", "rate", rate, "burst", "16kb",
 		"latency", "500ms")
 }
 
-func (n *network) fast(i int) error { return n.inside(i, "tc", "qdisc", "del", "dev", "peers", "root") }
+// Fast ends Slow.
+func (n *Network) Fast(i int) error { return n.inside(i, "tc", "qdisc", "del", "dev", "peers", "root") }
 
-func (n *network) close() {
+// Unplug loses all packets to and from a broker, also those of clients.
+func (n *Network) Unplug(i int) error {
+	return errors.Join(command("ip", "link", "set", fmt.Sprint("clients", i+1), "nomaster"),
+		command("ip", "link", "set", fmt.Sprint("peers", i+1), "nomaster"))
+}
+
+// Plug ends Unplug.
+func (n *Network) Plug(i int) error {
+	return errors.Join(command("ip", "link", "set", fmt.Sprint("clients", i+1), "master", "clients"),
+		command("ip", "link", "set", fmt.Sprint("peers", i+1), "master", "peers"))
+}
+
+// Close removes the namespaces and the bridges.
+func (n *Network) Close() {
 	for _, h := range n.holders {
 		_ = h.Process.Kill()
 		_ = h.Wait()
@@ -198,19 +227,3 @@ func (n *network) close() {
 		_ = command("ip", "link", "del", bridge)
 	}
 }
-
-// mountSmall puts a file system of so many bytes in memory at dir, in the mount namespace of this process and its
-// children.
-func mountSmall(dir string, bytes int64) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	return syscall.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%d", bytes))
-}
-
-func unmount(dir string) error { return syscall.Unmount(dir, syscall.MNT_DETACH) }
-
-const (
-	signalStop     = syscall.SIGSTOP
-	signalContinue = syscall.SIGCONT
-)
