@@ -15,13 +15,18 @@ import (
 
 // dialKafka returns a franz-go client that logs in with SCRAM. The caller closes it.
 func (c *cluster) dialKafka(user string, opts ...kgo.Opt) (*kgo.Client, error) {
+	return c.dialKafkaWithDefaults(user, append([]kgo.Opt{
+		kgo.MetadataMinAge(500 * time.Millisecond),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 500 * time.Millisecond }),
+		kgo.FetchMaxWait(time.Second),
+	}, opts...)...)
+}
+
+func (c *cluster) dialKafkaWithDefaults(user string, opts ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append([]kgo.Opt{
 		kgo.SeedBrokers(c.procs.KafkaAddrs()...),
 		kgo.DialTLSConfig(c.serverTLS),
 		kgo.SASL(scram.Auth{User: user, Pass: c.password}.AsSha256Mechanism()),
-		kgo.MetadataMinAge(500 * time.Millisecond),
-		kgo.RetryBackoffFn(func(int) time.Duration { return 500 * time.Millisecond }),
-		kgo.FetchMaxWait(time.Second),
 	}, opts...)...)
 }
 
@@ -51,6 +56,10 @@ func (w *workload) produceKeyed(topic string, pause time.Duration) (*ledger, err
 	if err != nil {
 		return nil, err
 	}
+	return w.produceWith(k, topic, pause), nil
+}
+
+func (w *workload) produceWith(k *kgo.Client, topic string, pause time.Duration) *ledger {
 	l := w.ledger()
 	w.atEnd(k.Flush)
 	w.send(pause, func(n int) error {
@@ -63,7 +72,7 @@ func (w *workload) produceKeyed(topic string, pause time.Duration) (*ledger, err
 		})
 		return nil
 	})
-	return l, nil
+	return l
 }
 
 // poll returns the next records. A log truncation that the client detects is a violation.

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/scripts/internal/netns"
 	"github.com/flotilla-log/flotilla/scripts/ports"
 	"github.com/flotilla-log/flotilla/scripts/procs"
 )
@@ -26,7 +27,9 @@ const (
 type cluster struct {
 	credentials
 	binary      string
-	enduring    bool // this is the endurance run
+	enduring    bool           // this is the endurance run
+	net         *netns.Network // nil unless this is the run with sick brokers
+	round       atomic.Int64   // of that run: the number of the fault
 	procs       *procs.Cluster
 	remote      *procs.Cluster // the other end of the mirrors; nil without that workload
 	client      *client.Client // of the super user
@@ -72,37 +75,46 @@ func newCluster(o options, fail func(error)) (_ *cluster, err error) {
 	if c.ports, err = ports.Reserve(14 * brokersMax); err != nil {
 		return nil, err
 	}
-	sqs, pubsub := c.ports.Addrs[:brokersMax], c.ports.Addrs[brokersMax:2*brokersMax]
-	c.healthAddrs = c.ports.Addrs[2*brokersMax : 3*brokersMax]
-	amqp, web := c.ports.Addrs[3*brokersMax:4*brokersMax], c.ports.Addrs[4*brokersMax:5*brokersMax]
+	listeners := c.ports.Addrs
+	var hosts func(int) procs.Addresses
+	if o.sick {
+		c.net, err = netns.New(brokersMax)
+		if err != nil {
+			return nil, err
+		}
+		listeners, hosts = isolatedListeners(len(listeners)), c.isolatedHosts
+	}
+	sqs, pubsub := listeners[:brokersMax], listeners[brokersMax:2*brokersMax]
+	c.healthAddrs = listeners[2*brokersMax : 3*brokersMax]
+	amqp, web := listeners[3*brokersMax:4*brokersMax], listeners[4*brokersMax:5*brokersMax]
 	if c.web, err = procs.NewBalancer(web); err != nil {
 		return nil, err
 	}
-	registry, mqtt := c.ports.Addrs[5*brokersMax:6*brokersMax], c.ports.Addrs[6*brokersMax:7*brokersMax]
+	registry, mqtt := listeners[5*brokersMax:6*brokersMax], listeners[6*brokersMax:7*brokersMax]
 	if c.mqtt, err = procs.NewBalancer(mqtt); err != nil {
 		return nil, err
 	}
-	openwire := c.ports.Addrs[8*brokersMax : 9*brokersMax]
+	openwire := listeners[8*brokersMax : 9*brokersMax]
 	if c.openwire, err = procs.NewBalancer(openwire); err != nil {
 		return nil, err
 	}
-	pulsar, pulsarAdmin := c.ports.Addrs[10*brokersMax:11*brokersMax], c.ports.Addrs[11*brokersMax:12*brokersMax]
+	pulsar, pulsarAdmin := listeners[10*brokersMax:11*brokersMax], listeners[11*brokersMax:12*brokersMax]
 	if c.pulsar, err = procs.NewBalancer(pulsar); err != nil {
 		return nil, err
 	}
 	if c.pulsarAdmin, err = procs.NewBalancer(pulsarAdmin); err != nil {
 		return nil, err
 	}
-	kinesis := c.ports.Addrs[9*brokersMax : 10*brokersMax]
+	kinesis := listeners[9*brokersMax : 10*brokersMax]
 	if c.kinesis, err = procs.NewBalancer(kinesis); err != nil {
 		return nil, err
 	}
-	iceberg := c.ports.Addrs[13*brokersMax:]
+	iceberg := listeners[13*brokersMax:]
 	c.iceberg, err = procs.NewBalancer(iceberg)
 	if err != nil {
 		return nil, err
 	}
-	stomp := c.ports.Addrs[7*brokersMax : 8*brokersMax]
+	stomp := listeners[7*brokersMax : 8*brokersMax]
 	if c.stomp, err = procs.NewBalancer(stomp); err != nil {
 		return nil, err
 	}
@@ -121,9 +133,10 @@ func newCluster(o options, fail func(error)) (_ *cluster, err error) {
 	c.addrs = map[string][]string{"sqs": sqs, "pubsub": pubsub, "amqp": amqp, "http": web, "registry": registry,
 		"mqtt": mqtt, "stomp": stomp, "openwire": openwire, "pulsar": pulsar, "pulsar-http": pulsarAdmin,
 		"kinesis": kinesis, "health": c.healthAddrs, "iceberg": iceberg,
-		"rabbitmq-http": c.ports.Addrs[12*brokersMax : 13*brokersMax]}
+		"rabbitmq-http": listeners[12*brokersMax : 13*brokersMax]}
 	c.procs, err = procs.NewCluster(procs.Config{
 		Binary: binary, Brokers: brokersMax, Expect: replicas, Kafka: true, Metrics: limited || c.enduring,
+		Hosts: hosts,
 		Extra: []string{"--offsets-partitions=3", "--compare-every=10s", "--scrub-every=20s", "--preferred-after=5s",
 			"--auto-create-topics=false", "--shutdown-timeout=2m", "--object-store=file://" + c.objectDir},
 		Wrap: func(i int, argv []string) []string {
@@ -135,6 +148,9 @@ func newCluster(o options, fail func(error)) (_ *cluster, err error) {
 			}
 			if c.enduring {
 				argv = enduranceCommand(argv)
+			}
+			if o.sick {
+				argv = c.isolatedCommand(i, argv)
 			}
 			return append(argv, "--tls-dir", c.tlsDir("broker", i+1), "--rack", rackOf(i))
 		},
@@ -168,6 +184,9 @@ func (c *cluster) close() (err error) {
 		if b != nil {
 			b.Close()
 		}
+	}
+	if c.net != nil {
+		c.net.Close()
 	}
 	c.ports.Release()
 	return errors.Join(err, os.RemoveAll(c.certDir), os.RemoveAll(c.objectDir))

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/scripts/internal/netns"
 	"github.com/flotilla-log/flotilla/scripts/procs"
 )
 
@@ -34,7 +35,8 @@ func (c *credentials) issueCertificates(binary string) (err error) {
 	}
 	subjects := [][]string{{"client", "admin"}, {"client", appUser}}
 	for i := range brokersMax {
-		subjects = append(subjects, []string{"broker", fmt.Sprint(i + 1), "127.0.0.1"})
+		subjects = append(subjects,
+			[]string{"broker", fmt.Sprint(i + 1), "127.0.0.1", netns.ClientHost(i), netns.PeerHost(i)})
 	}
 	for _, s := range subjects {
 		if _, err := procs.IssueCertificate(binary, c.certDir, s[0], s[1], s[2:]...); err != nil {
@@ -53,7 +55,7 @@ func (c *cluster) createAppUser(ctx context.Context) error {
 	c.password = rand.Text()
 	err := eventually(ctx, func(ctx context.Context) error {
 		err := c.admin.CreateACLs(ctx, appACL("topic", "*", "all"), appACL("group", "*", "all"),
-			appACL("mqtt-topic", "sensors/#", "all"),
+			appACL("mqtt-topic", "sensors/#", "all"), appACL("mqtt-topic", "probes/#", "all"),
 			appACL("transactional-id", "*", "all"), appACL("cluster", "kafka-cluster", "alter"), appACL("subject", "*", "all"))
 		if err == nil {
 			c.secretKey, err = c.admin.SetPasswordAndKey(ctx, appUser, c.password)

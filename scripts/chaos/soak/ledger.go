@@ -29,6 +29,8 @@ type ledger struct {
 	messages []message
 }
 
+const clockSlack = 50 * time.Millisecond // brokers use the wall clock, in whole milliseconds
+
 type message struct {
 	key   string
 	due   time.Time // a delivery before this time is a violation
@@ -50,7 +52,7 @@ func (w *workload) ledger() *ledger { return &ledger{w: w, acked: w.counter("sen
 
 // next adds a message and returns its body, and a function to call when the broker has acknowledged it.
 func (l *ledger) next(key string, delay time.Duration) (body string, acknowledged func()) {
-	const clockSlack = 50 * time.Millisecond // brokers use the wall clock, in whole milliseconds
+	sent := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n := len(l.messages)
@@ -60,6 +62,7 @@ func (l *ledger) next(key string, delay time.Duration) (body string, acknowledge
 		defer l.mu.Unlock()
 		l.messages[n].acked = true
 		l.acked.Add(1)
+		l.acked.waits.completed(span{sent, time.Now()})
 	}
 }
 
@@ -102,6 +105,9 @@ func (r *reader) received(body, id string, asked time.Time) {
 	case !again:
 		r.ids[n], r.newest[m.key] = id, n
 		r.progress.Add(1)
+		if m.acked { // nobody waits for a message whose send has failed
+			r.progress.waits.completed(span{m.due.Add(clockSlack), time.Now()})
+		}
 	}
 }
 

@@ -29,6 +29,9 @@ type options struct {
 	steps     []string
 	noisy     bool
 	endurance bool
+	sick      bool
+	faults    []string
+	probes    []string
 }
 
 func (o options) logDir() string { return filepath.Join(o.logs, fmt.Sprint(o.seed)) }
@@ -45,7 +48,17 @@ func main() {
 		"instead of the steps, a tenant pushes against the limits of brokers with 512 MiB; others must see no error")
 	flag.BoolVar(&o.endurance, "endurance", false,
 		"instead of the steps, clients come and go; the brokers' resources and latency must stay flat")
+	flag.BoolVar(&o.sick, "sick", false,
+		"instead of the steps, inject each of -faults once and time -probes; needs root, iproute2 and strace")
+	selection(&o.faults, "faults", slices.Sorted(maps.Keys(faults)))
+	selection(&o.probes, "probes", slices.Sorted(maps.Keys(probes)))
 	flag.Parse()
+	if o.sick && !isSet("workloads") {
+		o.workloads = sickWorkloads
+	}
+	if !isSet("probes") {
+		o.probes = defaultProbes
+	}
 	if o.endurance {
 		if !isSet("time") {
 			o.time = enduranceTime
@@ -72,7 +85,7 @@ func isSet(name string) (set bool) {
 func selection(selected *[]string, name string, known []string) {
 	*selected = known
 	flag.Func(name, "comma-separated subset of "+strings.Join(known, ","), func(list string) error {
-		*selected = slices.Compact(slices.Sorted(strings.SplitSeq(list, ",")))
+		*selected = slices.Compact(slices.Sorted(strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' })))
 		for _, s := range *selected {
 			if !slices.Contains(known, s) {
 				return fmt.Errorf("unknown name %q", s)

@@ -35,6 +35,11 @@ func run(ctx context.Context, o options) (err error) {
 	if o.endurance && (o.noisy || o.time < enduranceTimeMin) {
 		return fmt.Errorf("-endurance needs a -time of at least %s, and excludes -noisy", enduranceTimeMin)
 	}
+	if o.sick {
+		if err := prepareSickRun(o); err != nil {
+			return err
+		}
+	}
 	ctx, fail := context.WithCancelCause(ctx) // the first violation ends the run
 	defer fail(nil)
 	s := &soak{rng: rand.New(rand.NewPCG(o.seed, 0)), began: time.Now()}
@@ -67,6 +72,9 @@ func (s *soak) play(ctx context.Context, o options) error {
 	if err := s.startWorkloads(ctx, o); err != nil {
 		return err
 	}
+	if o.sick {
+		return s.sicken(ctx, o)
+	}
 	if o.noisy {
 		if err := s.makeNoise(ctx, o); err != nil {
 			return err
@@ -74,6 +82,10 @@ func (s *soak) play(ctx context.Context, o options) error {
 	} else if err := s.operate(ctx, o.steps, time.Now().Add(o.time)); err != nil {
 		return err
 	}
+	return s.finish(ctx)
+}
+
+func (s *soak) finish(ctx context.Context) error {
 	s.logf("final checks")
 	if err := s.each(func(w *workload) error { return w.finish(ctx) }); err != nil {
 		return err

@@ -48,8 +48,11 @@ func pubSub(ctx context.Context, w *workload) error {
 	l := w.ledger()
 	streaming := &pb.Subscription{EnableMessageOrdering: true}
 	unary := &pb.Subscription{EnableExactlyOnceDelivery: true}
-	push := &pb.Subscription{PushConfig: &pb.PushConfig{PushEndpoint: pushEndpoint(l.reader("push"))}}
-	for id, s := range map[string]*pb.Subscription{"streaming": streaming, "unary": unary, "push": push} {
+	subscriptions := map[string]*pb.Subscription{"streaming": streaming, "unary": unary}
+	if w.net == nil { // the endpoint is on loopback, which brokers in namespaces do not share
+		subscriptions["push"] = &pb.Subscription{PushConfig: &pb.PushConfig{PushEndpoint: pushEndpoint(l.reader("push"))}}
+	}
+	for id, s := range subscriptions {
 		s.Name, s.Topic = "projects/"+pubsubProject+"/subscriptions/"+id, pubsubTopic
 		s.AckDeadlineSeconds = int32(ackDeadline.Seconds())
 		err := createResource(ctx, func(ctx context.Context) (any, error) {

@@ -54,6 +54,13 @@ type counter struct {
 	atomic.Int64
 	name        string
 	longestWait time.Duration
+	waits       *waits // nil unless this is the run with sick brokers
+}
+
+// Add counts progress.
+func (c *counter) Add(n int64) int64 {
+	c.waits.advanced(time.Now())
+	return c.Int64.Add(n)
 }
 
 func newWorkload(ctx context.Context, name string, c *cluster, seed uint64) *workload {
@@ -66,6 +73,9 @@ func newWorkload(ctx context.Context, name string, c *cluster, seed uint64) *wor
 
 func (w *workload) counter(name string) *counter {
 	c := &counter{name: name}
+	if w.net != nil {
+		c.waits = &waits{}
+	}
 	w.counters = append(w.counters, c)
 	return c
 }
@@ -85,6 +95,9 @@ func (w *workload) violation(format string, args ...any) {
 
 // send calls f with n = 0, 1, 2, ... in a new goroutine until the last step is over. The pause limits the rate.
 func (w *workload) send(pause time.Duration, f func(n int) error) {
+	if w.net != nil {
+		pause = max(pause, sickPause)
+	}
 	w.senders.Add(1)
 	w.wg.Go(func() {
 		defer w.senders.Add(-1)

@@ -1,0 +1,209 @@
+package main
+
+// The AMQP and MQTT probes have a publisher and a subscriber at each broker, and each subscriber receives all messages.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	mqtt "github.com/eclipse/paho.mqtt.golang"
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/flotilla-log/flotilla/scripts/measure"
+)
+
+// roam runs one connection after the other. After an error, the client connects to the next broker. Before each fault,
+// stay returns false, and the client returns to its home broker. stay also pauses between two messages.
+func (w *workload) roam(listener string, home int, connect func(addr string, stay func() bool) error) {
+	at := home
+	w.loop(retryPause, func(int) error {
+		round := w.round.Load()
+		err := connect(w.addrs[listener][at], func() bool {
+			return measure.Pause(w.ctx, 2*sickPause) == nil && w.round.Load() == round
+		})
+		at = nextBroker(at)
+		if err == nil {
+			at = home
+		}
+		return err
+	})
+}
+
+// publishWhile publishes one message at a time until the first error.
+func publishWhile(stay func() bool, l *ledger, sent *counter, publish func(body string) error) error {
+	for more := true; more; more = stay() {
+		if l.w.draining.Load() {
+			continue
+		}
+		body, acknowledged := l.next("", 0)
+		if err := publish(body); err != nil {
+			return err
+		}
+		acknowledged()
+		sent.Add(1)
+	}
+	return nil
+}
+
+// idleWhile waits for the end of a subscriber's connection.
+func idleWhile(stay, open func() bool) error {
+	for stay() {
+		if !open() {
+			return errors.New("the subscriber lost its connection")
+		}
+	}
+	return nil
+}
+
+func amqpProbe(config amqp.Config) probe {
+	return func(ctx context.Context, w *workload) error {
+		p := amqpProber{w, config}
+		err := eventually(ctx, func(context.Context) error { return p.connect(w.amqp.Addr(), p.declare) })
+		if err != nil {
+			return err
+		}
+		l := w.ledger()
+		for i := range replicas {
+			sent, r := w.counter(fmt.Sprint("sent ", i+1)), l.reader(fmt.Sprint("read ", i+1))
+			w.roam("amqp", i, func(addr string, stay func() bool) error {
+				return p.connect(addr, func(ch *amqp.Channel) error {
+					return publishWhile(stay, l, sent, func(body string) error { return p.publish(ch, body) })
+				})
+			})
+			w.roam("amqp", i, func(addr string, stay func() bool) error {
+				return p.connect(addr, func(ch *amqp.Channel) error { return p.consume(ch, p.queue(i), r, stay) })
+			})
+		}
+		return nil
+	}
+}
+
+type amqpProber struct {
+	w      *workload
+	config amqp.Config
+}
+
+func (p amqpProber) queue(i int) string { return fmt.Sprint(p.w.name, "-", i+1) }
+
+func (p amqpProber) connect(addr string, use func(*amqp.Channel) error) error {
+	config := p.config
+	config.TLSClientConfig = p.w.serverTLS.Clone()
+	conn, err := amqp.DialConfig(fmt.Sprintf("amqps://%s:%s@%s/", appUser, p.w.password, addr), config)
+	if err != nil {
+		return errors.New("connecting: " + err.Error()) // see amqpClient.connect
+	}
+	defer func() { _ = conn.CloseDeadline(time.Now().Add(time.Second)) }()
+	ch, err := conn.Channel()
+	if err != nil {
+		return err
+	}
+	if err := ch.Confirm(false); err != nil {
+		return err
+	}
+	return use(ch)
+}
+
+func (p amqpProber) declare(ch *amqp.Channel) error {
+	errs := []error{ch.ExchangeDeclare(p.w.name, "fanout", true, false, false, false, nil)}
+	for i := range replicas {
+		_, err := ch.QueueDeclare(p.queue(i), true, false, false, false, nil)
+		errs = append(errs, err, ch.QueueBind(p.queue(i), "", p.w.name, false, nil))
+	}
+	return errors.Join(errs...)
+}
+
+func (p amqpProber) publish(ch *amqp.Channel, body string) error {
+	confirm, err := ch.PublishWithDeferredConfirm(p.w.name, "", false, false,
+		amqp.Publishing{Body: []byte(body), DeliveryMode: amqp.Persistent})
+	if err != nil {
+		return err
+	}
+	confirmed, err := confirm.WaitContext(p.w.ctx)
+	if err == nil && !confirmed {
+		err = errors.New("a message was not confirmed")
+	}
+	return err
+}
+
+func (p amqpProber) consume(ch *amqp.Channel, queue string, r *reader, stay func() bool) error {
+	deliveries, err := ch.Consume(queue, "", false, false, false, false, nil)
+	if err != nil {
+		return err
+	}
+	p.w.wg.Go(func() {
+		for d := range deliveries {
+			r.received(string(d.Body), "", time.Now())
+			p.w.note(d.Ack(false))
+		}
+	})
+	return idleWhile(stay, func() bool { return !ch.IsClosed() })
+}
+
+func mqttProbe(keepAlive, pingTimeout time.Duration) probe {
+	return func(ctx context.Context, w *workload) error {
+		p := mqttProber{w, keepAlive, pingTimeout}
+		filter := "probes/" + w.name + "/#"
+		if err := w.createTopic(ctx, w.name, replicas, map[string]string{"mqtt.filters": filter}); err != nil {
+			return err
+		}
+		l := w.ledger()
+		for i := range replicas {
+			if err := p.startSubscriber(i, filter, l.reader(fmt.Sprint("read ", i+1))); err != nil {
+				return err
+			}
+		}
+		for i := range replicas {
+			sent := w.counter(fmt.Sprint("sent ", i+1))
+			w.roam("mqtt", i, func(addr string, stay func() bool) error {
+				return p.connect(addr, sent.name, nil, func(open context.Context, c mqtt.Client) error {
+					return publishWhile(stay, l, sent, func(body string) error {
+						return awaitToken(open, c.Publish("probes/"+w.name+"/"+body, 1, false, body))
+					})
+				})
+			})
+		}
+		return nil
+	}
+}
+
+type mqttProber struct {
+	w                      *workload
+	keepAlive, pingTimeout time.Duration
+}
+
+// connect resumes a persistent session. The context of use ends with the connection.
+func (p mqttProber) connect(
+	addr, name string, handle mqtt.MessageHandler, use func(context.Context, mqtt.Client) error,
+) error {
+	open, lost := context.WithCancel(p.w.ctx)
+	defer lost()
+	options := newMQTTDevice(p.w, p.w.name+" "+name).options
+	options.Servers = nil
+	c := mqtt.NewClient(options.AddBroker("tls://" + addr).SetKeepAlive(p.keepAlive).SetPingTimeout(p.pingTimeout).
+		SetDefaultPublishHandler(handle).SetConnectionLostHandler(func(mqtt.Client, error) { lost() }))
+	if err := awaitToken(open, c.Connect()); err != nil {
+		return err
+	}
+	defer c.Disconnect(100)
+	return use(open, c)
+}
+
+func (p mqttProber) startSubscriber(home int, filter string, r *reader) error {
+	handle := func(_ mqtt.Client, m mqtt.Message) { r.received(string(m.Payload()), "", time.Now()) }
+	err := eventually(p.w.ctx, func(context.Context) error {
+		return p.connect(p.w.addrs["mqtt"][home], r.name, handle, func(open context.Context, c mqtt.Client) error {
+			return awaitToken(open, c.Subscribe(filter, 1, nil))
+		})
+	})
+	if err != nil {
+		return err
+	}
+	p.w.roam("mqtt", home, func(addr string, stay func() bool) error {
+		return p.connect(addr, r.name, handle, func(_ context.Context, c mqtt.Client) error {
+			return idleWhile(stay, c.IsConnectionOpen)
+		})
+	})
+	return nil
+}
