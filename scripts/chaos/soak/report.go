@@ -48,6 +48,20 @@ func (c *cluster) checkLogs() error {
 	})
 }
 
+// setAsideLine begins what a broker logs when it is set aside.
+const setAsideLine = "this broker is set aside"
+
+// setAside returns an error for each broker that has been set aside.
+func (c *cluster) setAside() error {
+	return c.eachLog(func(name string, log []byte) error {
+		before, _, found := strings.Cut(string(log), setAsideLine)
+		if !found {
+			return nil
+		}
+		return fmt.Errorf("%s:%d: a broker was set aside without a fault", name, strings.Count(before, "\n")+1)
+	})
+}
+
 func (c *cluster) saveLogs(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err

@@ -53,6 +53,9 @@ func run(ctx context.Context, o options) (err error) {
 	}
 	fail(err)
 	s.report()
+	if o.noisy || o.endurance {
+		err = errors.Join(err, s.setAside())
+	}
 	if err = errors.Join(err, s.checkLogs()); err != nil {
 		dir := o.logDir()
 		err = errors.Join(fmt.Errorf("FAILED with seed %d (broker logs: %s):\n%w", o.seed, dir, err), s.saveLogs(dir))

@@ -9,8 +9,10 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"slices"
 	"time"
 
+	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/scripts/internal/netns"
 	"github.com/flotilla-log/flotilla/scripts/measure"
 	"github.com/flotilla-log/flotilla/scripts/procs"
@@ -23,7 +25,7 @@ const (
 	calmTime = 8 * time.Second
 	// faultTime is longer than any allowed wait, and freezeTime is longer than the clients' default timeouts.
 	faultTime  = progressWithin + calmTime
-	freezeTime = 100 * time.Second
+	freezeTime = 90 * time.Second
 )
 
 var sickWorkloads = []string{"amqp10", "http", "kinesis", "openwire", "pubsub", "pulsar", "share-group", "sqs-fifo",
@@ -76,6 +78,9 @@ func (s *soak) sicken(ctx context.Context, o options) error {
 	if err := s.startProbes(ctx, o); err != nil {
 		return err
 	}
+	if err := s.setAside(); err != nil {
+		return err
+	}
 	var episodes []episode
 	for _, i := range s.rng.Perm(len(o.faults)) {
 		e, err := s.playFault(ctx, o.faults[i])
@@ -94,15 +99,19 @@ func (s *soak) sicken(ctx context.Context, o options) error {
 func (s *soak) playFault(ctx context.Context, name string) (episode, error) {
 	f := faults[name]
 	e := episode{name: name, kind: f.kind}
-	s.round.Add(1)
-	if err := measure.Pause(ctx, calmTime); err != nil {
-		return e, err
-	}
 	err := eventually(ctx, func(ctx context.Context) (err error) {
 		e.victim, err = f.victim(s, ctx)
 		return err
 	})
 	if err != nil {
+		return e, err
+	}
+	err = eventually(ctx, func(ctx context.Context) error { return s.leadEveryTopic(ctx, e.victim) })
+	if err != nil {
+		return e, err
+	}
+	s.round.Add(1)
+	if err := measure.Pause(ctx, calmTime); err != nil {
 		return e, err
 	}
 	s.logf("%s: broker %d", name, e.victim+1)
@@ -125,6 +134,28 @@ func (s *soak) playFault(ctx context.Context, name string) (episode, error) {
 	err = s.awaitReturn(ctx)
 	e.returned = time.Now()
 	return e, err
+}
+
+// leadEveryTopic makes a broker lead a partition of each topic and queue, so that no workload escapes its fault.
+func (s *soak) leadEveryTopic(ctx context.Context, broker int) error {
+	m, err := s.client.Metadata(ctx)
+	if err != nil {
+		return err
+	}
+	id := int32(broker + 1)
+	order := []int32{id, id%replicas + 1, (id+1)%replicas + 1}
+	var targets []client.PartitionTarget
+	for _, t := range m.Topics {
+		if !slices.ContainsFunc(t.Partitions, func(p client.PartitionMetadata) bool { return p.Replicas[0] == id }) {
+			first := client.TopicPartition{Topic: t.Topic}
+			targets = append(targets, client.PartitionTarget{TopicPartition: first, Replicas: order})
+		}
+	}
+	if len(targets) == 0 {
+		return s.preferredLeadersLead(ctx)
+	}
+	refusals, err := s.admin.Reassign(ctx, targets)
+	return errors.Join(fmt.Errorf("broker %d does not lead %d topics yet", id, len(targets)), err, errors.Join(refusals...))
 }
 
 // awaitReturn waits until all brokers are ready and lead their share of the partitions, and all clients make progress.
