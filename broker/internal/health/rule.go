@@ -18,6 +18,10 @@ const (
 	hungAfter    = 4 * time.Second
 	contrastFor  = 1500 * time.Millisecond
 
+	// closeAfter is the time for the elections before a leader whose disk hangs disconnects its Kafka clients. They then
+	// ask for the new leaders at once, and franz-go does not ask again for about 8 s.
+	closeAfter = time.Second
+
 	// A disk is slow once its syncs have taken slowLatency, and slowFactor times as long as those of a majority, for
 	// slowAfter. It stays so down to half of the latency and of the factor.
 	slowLatency = 10 * time.Millisecond
@@ -95,8 +99,9 @@ func (u *rule) decide(o *observation) Report {
 	if r.Fault == Recovering && !r.Aside {
 		r.Fault = None
 	}
-	r.Closed = r.Unavailable && (r.Fault == HungDisk || !o.leads)
 	r.FaultFor = lasted(u.last.FaultFor, r.Fault != None && r.Fault == u.last.Fault)
+	deposed := r.Fault == HungDisk && r.FaultFor >= closeAfter
+	r.Closed = r.Unavailable && (deposed || !o.leads)
 	r.AsideFor = lasted(u.last.AsideFor, r.Aside)
 	suspect := o.disk.Stalled >= suspectAfter || o.disk.InUse && o.disk.Latency >= slowLatency
 	r.WantsProbes = o.brokers > 2 && (suspect || u.slower > 0 || r.Fault == Recovering)
