@@ -27,10 +27,13 @@ const (
 
 // Dir is a Store in a directory, with one file per object. Several processes can share it: an object is written and
 // synced under a temporary name, and all changes of names happen under a file lock.
-type Dir struct{ root string }
+type Dir struct {
+	root    string
+	syncDir func(string) error
+}
 
 // NewDir returns the store in a directory. The first write creates the directory.
-func NewDir(root string) *Dir { return &Dir{filepath.Clean(root)} }
+func NewDir(root string) *Dir { return &Dir{filepath.Clean(root), vfs.OS().SyncDir} }
 
 func (d *Dir) path(name string) string { return filepath.Join(d.root, filepath.FromSlash(name)) }
 
@@ -69,7 +72,18 @@ func (d *Dir) put(ctx context.Context, name string, body io.Reader, ifVersion Ve
 		_ = os.Remove(f.Name())
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	return nil
+	return d.syncParent(name)
+}
+
+// syncParent makes the change of a name durable. It runs without the lock, so that a process whose syncs hang does not
+// stop the others. If deletions have removed the parent, it syncs the nearest directory that remains.
+func (d *Dir) syncParent(name string) error {
+	for dir := path.Dir(name); ; dir = path.Dir(dir) {
+		err := d.syncDir(d.path(dir))
+		if dir == "." || !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
 }
 
 func (d *Dir) publish(ctx context.Context, temporary, name string, ifVersion Version) error {
@@ -89,10 +103,7 @@ func (d *Dir) publish(ctx context.Context, temporary, name string, ifVersion Ver
 	if err := makeDirs(parent); err != nil {
 		return err
 	}
-	if err := os.Rename(temporary, d.path(name)); err != nil {
-		return err
-	}
-	return vfs.OS().SyncDir(parent)
+	return os.Rename(temporary, d.path(name))
 }
 
 func (d *Dir) locked(ctx context.Context, do func() error) error {
@@ -147,7 +158,7 @@ func (d *Dir) Delete(ctx context.Context, name string) error {
 	} else if err != nil {
 		return err
 	}
-	return d.locked(ctx, func() error {
+	err := d.locked(ctx, func() error {
 		if err := os.Remove(d.path(name)); err != nil {
 			return unlessMissing(err)
 		}
@@ -155,8 +166,12 @@ func (d *Dir) Delete(ctx context.Context, name string) error {
 		for dir != "." && syscall.Rmdir(d.path(dir)) == nil {
 			dir = path.Dir(dir)
 		}
-		return vfs.OS().SyncDir(d.path(dir))
+		return nil
 	})
+	if err != nil {
+		return err
+	}
+	return d.syncParent(name)
 }
 
 func unlessMissing(err error) error {
