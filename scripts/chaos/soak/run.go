@@ -153,13 +153,17 @@ func (s *soak) each(f func(*workload) error) error {
 
 // eventually retries f until it succeeds. It returns the last error when patience runs out.
 func eventually(ctx context.Context, f func(context.Context) error) error {
-	for deadline := time.Now().Add(patience); ; {
+	return eventuallyWithin(ctx, patience, f)
+}
+
+func eventuallyWithin(ctx context.Context, limit time.Duration, f func(context.Context) error) error {
+	for deadline := time.Now().Add(limit); ; {
 		err := attempt(ctx, f)
 		if err == nil {
 			return nil
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("after %s: %w", patience, err)
+			return fmt.Errorf("after %s: %w", limit, err)
 		}
 		if err := measure.Pause(ctx, retryPause); err != nil {
 			return err

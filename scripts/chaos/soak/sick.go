@@ -26,6 +26,8 @@ const (
 	// faultTime is longer than any allowed wait, and freezeTime is longer than the clients' default timeouts.
 	faultTime  = progressWithin + calmTime
 	freezeTime = 90 * time.Second
+	// returnWithin allows for the longest time that a broker stays aside after relapses.
+	returnWithin = 320*time.Second + patience
 )
 
 var sickWorkloads = []string{"amqp10", "http", "kinesis", "openwire", "pubsub", "pulsar", "share-group", "sqs-fifo",
@@ -160,7 +162,7 @@ func (s *soak) leadEveryTopic(ctx context.Context, broker int) error {
 
 // awaitReturn waits until all brokers are ready and lead their share of the partitions, and all clients make progress.
 func (s *soak) awaitReturn(ctx context.Context) error {
-	err := eventually(ctx, func(ctx context.Context) error {
+	err := eventuallyWithin(ctx, returnWithin, func(ctx context.Context) error {
 		for _, i := range s.members {
 			if err := s.ready(ctx, i); err != nil {
 				return err
