@@ -79,7 +79,7 @@ func (s *service) produceTopic(ctx context.Context, r *request, req *kmsg.Produc
 			p.refuse(part, unknown, nil)
 			continue
 		}
-		batch, code, err := s.checkBatch(req, in.Partitions[j].Records)
+		batch, code, err := s.checkBatch(req, in.Partitions[j].Records, r.skipped)
 		if code != errNone {
 			p.refuse(part, code, err)
 			continue
@@ -137,7 +137,7 @@ func (b *producedBatch) finish(res api.AppendResult, err error) {
 
 // checkBatch says what is wrong with the records for one partition, as far as that is the protocol's business. The
 // partition checks the batch (CRC, counts, offsets, every record), once, for all front ends.
-func (s *service) checkBatch(req *kmsg.ProduceRequest, records []byte) ([]byte, int16, error) {
+func (s *service) checkBatch(req *kmsg.ProduceRequest, records []byte, skipped int) ([]byte, int16, error) {
 	refuse := func(code int16, format string, args ...any) ([]byte, int16, error) {
 		return nil, code, api.Errorf(api.CodeInvalidRecord, format, args...)
 	}
@@ -149,9 +149,9 @@ func (s *service) checkBatch(req *kmsg.ProduceRequest, records []byte) ([]byte, 
 		return refuse(errInvalidRequiredAcks, "acks=%d: it must be 0, 1 or all (-1)", req.Acks)
 	case len(records) == 0:
 		return refuse(errInvalidRecord, "there are no records")
-	case len(records) > s.opts.MaxMessageBytes:
+	case len(records)+skipped > s.opts.MaxMessageBytes:
 		return refuse(errMessageTooLarge, "a batch of %d bytes; at most %d are allowed",
-			len(records), s.opts.MaxMessageBytes)
+			len(records)+skipped, s.opts.MaxMessageBytes)
 	case len(records) > magicAt && records[magicAt] > 2:
 		return refuse(errCorruptMessage, "there is no message format %d", records[magicAt])
 	case len(records) > magicAt && records[magicAt] < 2:

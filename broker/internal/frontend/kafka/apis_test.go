@@ -347,7 +347,7 @@ func FuzzProduceRecords(f *testing.F) {
 	req := kmsg.NewPtrProduceRequest()
 	req.Version, req.Acks = 9, -1
 	f.Fuzz(func(t *testing.T, b []byte) {
-		got, code, err := s.checkBatch(req, b)
+		got, code, err := s.checkBatch(req, b, 0)
 		if (code == errNone) != (err == nil) {
 			t.Fatalf("code %d with error %v", code, err)
 		}

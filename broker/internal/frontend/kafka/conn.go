@@ -107,7 +107,10 @@ type answer struct {
 // holder is a reply that holds memory. deliver calls release when the reply was sent, or will never be.
 type holder interface{ release() }
 
-var errStopped = errors.New("the server is shutting down")
+var (
+	errStopped         = errors.New("the server is shutting down")
+	errRequestTooLarge = errors.New("the request is too large")
+)
 
 func newConn(s *Server, listener string, nc net.Conn) *conn {
 	c := &conn{
@@ -139,7 +142,9 @@ func (c *conn) run() {
 	if !errors.Is(err, errStopped) {
 		c.leave()
 	}
-	if needsWarning(err) {
+	if errors.Is(err, errRequestTooLarge) {
+		c.s.tooLarge.Do(func() { c.log.Warn("closing a Kafka connection", "error", err) })
+	} else if needsWarning(err) {
 		c.log.Warn("closing a Kafka connection", "error", err)
 	}
 	wg.Wait()
@@ -215,15 +220,26 @@ func (c *conn) read() error {
 	}
 	c.identify(session)
 	for {
-		r, err := c.next()
-		if err != nil {
+		if err := c.pass(); err != nil {
 			if c.s.stopping.Err() != nil {
 				return errStopped
 			}
 			return err
 		}
-		c.requests <- r // process takes all
 	}
+}
+
+// pass hands the next request to process.
+func (c *conn) pass() error {
+	r, err := c.next()
+	if err != nil {
+		return err
+	}
+	c.requests <- r // process takes all
+	if r.large != nil {
+		return r.large.wait()
+	}
+	return nil
 }
 
 // next reads one request. It allocates nothing for a request before its size is known to be within the limits.
@@ -246,28 +262,40 @@ func (c *conn) next() (*request, error) {
 	if !c.known.Load() {
 		limit = min(limit, strangerRequestMax)
 	}
+	if size > limit && c.readsByBatch(h) {
+		return c.beginLarge(&request{header: h, conn: c, came: time.Now()}, size)
+	}
 	if size > limit {
-		return nil, fmt.Errorf("%w: a %s request of %d bytes; at most %d are allowed", errMalformed, kmsg.NameForKey(h.key),
-			size, limit)
+		return nil, fmt.Errorf("%w: a %s request of %d bytes; at most %d are allowed", errRequestTooLarge,
+			kmsg.NameForKey(h.key), size, limit)
 	}
-	if err := c.mute(h.key); err != nil {
-		return nil, err
-	}
-	if err := c.bytes.Acquire(c.ctx, int64(size)); err != nil {
-		return nil, errStopped
-	}
-	c.memory = c.s.front.Memory.For(c.nc)
-	body, err := c.readBody(h.key, size-fixedHeader)
+	r, body, err := c.receive(h, size)
 	if err != nil {
-		c.bytes.Release(int64(size))
 		return nil, err
 	}
-	r := &request{header: h, conn: c, size: size, memory: c.memory, charged: c.cost(h.key, size), came: time.Now()}
 	if err := c.s.front.Panics.Call(panics.Kafka, "decode", func() error { return c.parse(r, body) }); err != nil {
 		c.release(r)
 		return nil, err
 	}
 	return r, nil
+}
+
+// receive waits for the quota and the memory of a request, and reads what follows its fixed header.
+func (c *conn) receive(h header, size int) (r *request, body []byte, err error) {
+	if err := c.mute(h.key); err != nil {
+		return nil, nil, err
+	}
+	if err := c.bytes.Acquire(c.ctx, int64(size)); err != nil {
+		return nil, nil, errStopped
+	}
+	c.memory = c.s.front.Memory.For(c.nc)
+	body, err = c.readBody(h.key, size-fixedHeader)
+	if err != nil {
+		c.bytes.Release(int64(size))
+		return nil, nil, err
+	}
+	r = &request{header: h, conn: c, size: size, memory: c.memory, charged: c.cost(h.key, size), came: time.Now()}
+	return r, body, nil
 }
 
 // awaitSize waits for the next request and returns its size in bytes. After the idle timeout it returns io.EOF, unless
@@ -409,6 +437,9 @@ func (c *conn) release(r *request) {
 	r.msg = nil
 	r.memory.Release(r.charged)
 	c.bytes.Release(int64(r.size))
+	if r.large != nil {
+		close(r.large.ended)
+	}
 }
 
 // parse decodes the message. An API or version that is not served closes the connection, as in Kafka. The exception is
@@ -483,6 +514,9 @@ func (c *conn) handle(r *request) bool {
 		c.release(r)
 		c.end()
 		return false
+	}
+	if r.large != nil {
+		return c.serveLarge(s, r)
 	}
 	if p, ok := r.msg.(*kmsg.ProduceRequest); ok {
 		c.overlap(r.key)

@@ -71,9 +71,10 @@ func TestMemoryOfARequestGrows(t *testing.T) {
 }
 
 // Each API has a size limit of its own. A request beyond it ends the connection before its body is read.
+// Produce is the exception: see TestLargeProduceRequest.
 func TestRequestSizeLimits(t *testing.T) {
 	_, addr := serve(t, newFake(), Options{MaxMessageBytes: 4 << 20})
-	for key, limit := range map[int16]int32{keyProduce: 5 << 20, keyJoinGroup: 8 << 20, keySyncGroup: 8 << 20, 3: 2 << 20,
+	for key, limit := range map[int16]int32{keyJoinGroup: 8 << 20, keySyncGroup: 8 << 20, 3: 2 << 20,
 		keyFetch: 2 << 20, 19: 2 << 20} {
 		w := dial(t, addr)
 		b := binary.BigEndian.AppendUint32(nil, uint32(limit+1))

@@ -28,7 +28,7 @@ type Options struct {
 	// SessionLifetime is how long a login counts. Then the client has to log in again, as with
 	// connections.max.reauth.ms (KIP-368). 0: it counts for ever.
 	SessionLifetime time.Duration
-	// MaxMessageBytes is the largest record batch; a produce request may be 1 MiB larger. Default 64 MiB.
+	// MaxMessageBytes is the largest record batch. Default 64 MiB.
 	MaxMessageBytes int
 	// MaxFetchBytes is the most data in one response. Default 32 MiB. A single batch larger than that is still sent.
 	MaxFetchBytes int
@@ -99,7 +99,7 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// requestMax is the most bytes that a request of the API may have.
+// requestMax is the most bytes that a request of the API may have in memory.
 func (o *Options) requestMax(key int16) int {
 	switch key {
 	case keyProduce:

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/time/rate"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
@@ -31,6 +32,8 @@ type Server struct {
 	shareSessions *server.Budget
 	// uncharged counts the bytes of requests that wait in raiseCharge without a charge.
 	uncharged atomic.Int64
+	// tooLarge limits the warnings about sizes, because clients resend.
+	tooLarge rate.Sometimes
 	// stopping and aborting are those of front.
 	stopping, aborting context.Context
 
@@ -52,6 +55,7 @@ func newServer(front *server.Server, opts Options) *Server {
 	s := &Server{
 		front: front, opts: opts, log: front.Logger, stopping: front.Stopping, aborting: front.Aborting,
 		responses: front.NewPool("responses", opts.MaxResponseBytes), conns: map[*conn]struct{}{},
+		tooLarge:      rate.Sometimes{Interval: 10 * time.Minute},
 		sessions:      newSessionCache(opts.MaxFetchSessions, opts.MaxFetchSessionBytes),
 		shareSessions: front.NewPool("share_sessions", opts.MaxFetchSessionBytes),
 	}

@@ -45,6 +45,10 @@ type request struct {
 	// charged is how many bytes the request holds of memory, which is its user's share.
 	memory  *server.Budget
 	charged int64
+	// large is set in place of msg for a request that is read batch by batch. Each batch then is a request, and skipped
+	// counts the bytes that were cut from it.
+	large   *largeProduce
+	skipped int
 }
 
 // entry is one API.
