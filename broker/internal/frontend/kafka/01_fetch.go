@@ -282,10 +282,11 @@ func isolation(level int8) record.Isolation {
 	return record.ReadUncommitted
 }
 
-// checkEpoch compares the leader epoch that a client knows (-1: none) with the leader's (KIP-320).
+// checkEpoch compares the leader epoch that a client knows (-1: none) with the leader's (KIP-320). No leader has
+// epoch 0, so that means none too. Programs that leave the field unset send it, and work on a new partition of Kafka.
 func checkEpoch(client, leader int32) int16 {
 	switch {
-	case client < 0 || client == leader:
+	case client <= 0 || client == leader:
 		return errNone
 	case client < leader:
 		return errFencedLeaderEpoch

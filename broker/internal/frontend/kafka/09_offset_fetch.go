@@ -73,6 +73,9 @@ func (s *service) groupOffsets(
 	out = kmsg.NewOffsetFetchResponseGroup()
 	out.Group = in.Group
 	version := req.Version
+	if orEmpty(in.MemberID) == "" {
+		in.MemberEpoch = -1 // only a member has an epoch
+	}
 	if in.MemberID != nil {
 		// A member that was removed, or whose epoch is old, must not go on from offsets that another member commits
 		// now. The check comes after the offsets are read, so that it holds for them.

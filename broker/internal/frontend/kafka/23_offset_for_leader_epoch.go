@@ -15,6 +15,9 @@ import (
 // There is no table of epochs. Each stored batch carries its epoch, and epochs only grow along the log, so the end of
 // an epoch is searched for. Consumers see only committed records, which are never truncated: so the end that they are
 // told is never before a record that they have read.
+//
+// Epoch 0 comes from an offset that was committed with the field unset (see checkEpoch). It ends where the log does.
+// Any earlier end would look like a truncation, and the consumer would read everything again.
 
 func (s *service) offsetForLeaderEpoch(ctx context.Context, _ *request, req *kmsg.OffsetForLeaderEpochRequest) reply {
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
@@ -54,7 +57,7 @@ func (s *service) epochEnd(
 	switch {
 	case in.LeaderEpoch < 0 || in.LeaderEpoch > last.LeaderEpoch:
 		return out // undefined
-	case in.LeaderEpoch == last.LeaderEpoch, topic == offsetstopic.Name: // that topic has no epochs
+	case in.LeaderEpoch == 0, in.LeaderEpoch == last.LeaderEpoch, topic == offsetstopic.Name: // that topic has no epochs
 		out.LeaderEpoch, out.EndOffset = in.LeaderEpoch, int64(last.Offset)
 		return out
 	}

@@ -47,7 +47,7 @@ func (s *service) describeConfigs(ctx context.Context, _ *request, req *kmsg.Des
 		}
 		out.ErrorCode, out.ErrorMessage = codeOf(err, admin), messageOf(err)
 		for _, c := range configs {
-			if in.ConfigNames == nil || slices.Contains(in.ConfigNames, c.Key) {
+			if len(in.ConfigNames) == 0 || slices.Contains(in.ConfigNames, c.Key) {
 				out.Configs = append(out.Configs, toConfig(c, req))
 			}
 		}

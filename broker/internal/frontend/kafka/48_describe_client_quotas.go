@@ -29,6 +29,9 @@ func (s *service) describeQuotas(ctx context.Context, _ *request, req *kmsg.Desc
 		return resp
 	}
 	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{} // null is for errors
+	if slices.ContainsFunc(req.Components, matchesEmptyName) {
+		return resp
+	}
 	for _, q := range quotas {
 		e := kmsg.NewDescribeClientQuotasResponseEntry()
 		for _, part := range []struct {
@@ -51,6 +54,11 @@ func (s *service) describeQuotas(ctx context.Context, _ *request, req *kmsg.Desc
 	return resp
 }
 
+// matchesEmptyName is true for a valid filter that no quota can match.
+func matchesEmptyName(c kmsg.DescribeClientQuotasRequestComponent) bool {
+	return c.MatchType == kmsg.QuotasMatchTypeExact && c.Match != nil && *c.Match == ""
+}
+
 func quotaFilter(req *kmsg.DescribeClientQuotasRequest) (api.QuotaFilter, error) {
 	f := api.QuotaFilter{Strict: req.Strict}
 	wrong := func(format string, args ...any) (api.QuotaFilter, error) {
@@ -63,6 +71,9 @@ func quotaFilter(req *kmsg.DescribeClientQuotasRequest) (api.QuotaFilter, error)
 			return wrong("there are no quotas for %q: only for user, client-id and ip", c.EntityType)
 		case *part != api.QuotaMatch{}:
 			return wrong("the filter has %s more than once", c.EntityType)
+		case matchesEmptyName(c):
+			part.Any = true
+			continue
 		case (c.MatchType == kmsg.QuotasMatchTypeExact) != (orEmpty(c.Match) != ""):
 			return wrong("the filter for %s must have a name if and only if it is an exact match", c.EntityType)
 		}

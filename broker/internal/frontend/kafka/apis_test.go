@@ -277,7 +277,7 @@ func TestOffsetForLeaderEpoch(t *testing.T) {
 	f.epochs[0] = 8
 	_, addr := serve(t, f, Options{})
 	w := dial(t, addr)
-	for epoch, want := range map[int32][2]int64{0: {0, 0}, 1: {1, 4}, 2: {1, 4}, 4: {4, 8}, 5: {4, 8}, 6: {6, 10},
+	for epoch, want := range map[int32][2]int64{0: {0, 10}, 1: {1, 4}, 2: {1, 4}, 4: {4, 8}, 5: {4, 8}, 6: {6, 10},
 		7: {6, 10}, 8: {8, 10}, 9: {-1, -1}, -1: {-1, -1}} {
 		req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 		req.Version = 4
