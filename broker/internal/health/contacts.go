@@ -14,7 +14,7 @@ const (
 	linkFailsAfter = lifetime + step
 	// cutOffAfter is how long a majority must be unreachable and accept no connection. Brokers that accept connections
 	// are probably overloaded, and get the longer limits of package presence.
-	cutOffAfter = 2500 * time.Millisecond
+	cutOffAfter = 4 * time.Second
 )
 
 // Peer is another broker as this one sees it.

@@ -28,6 +28,7 @@ type modelBroker struct {
 
 	latency, stalled                      time.Duration
 	hangs, crashed, frozen, manual, leads bool
+	written                               int64
 	staleMetadata                         bool
 }
 
@@ -74,7 +75,8 @@ func (m *model) decide(id int, b *modelBroker) {
 	}
 	b.stalled = lasted(b.stalled, b.hangs)
 	o := &observation{self: api.BrokerID(id), brokers: len(m.brokers), others: b.table.current(m.now),
-		disk: disktime.Sample{Stalled: b.stalled, Latency: b.latency, InUse: true}, automatic: !m.off, manual: b.manual,
+		disk:      disktime.Sample{Stalled: b.stalled, Latency: b.latency, InUse: true, BytesPerSecond: b.written},
+		automatic: !m.off, manual: b.manual,
 		leads: b.leads, synced: b.rule.awaitsMetadata() && !b.staleMetadata}
 	b.contacts = b.contacts.observe(o, peers, len(m.brokers), func(id api.BrokerID) presence.State {
 		if m.brokers[id].frozen {

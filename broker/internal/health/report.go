@@ -62,6 +62,8 @@ type Report struct {
 
 	// Stalled and Latency are those of a disktime.Sample. PeerLatency is the latency that a majority achieves.
 	Stalled, Latency, PeerLatency time.Duration
+	// BytesPerSecond is the rate at which the broker writes to its disk.
+	BytesPerSecond int64
 	// WantsProbes asks idle brokers to measure their disks for a comparison.
 	WantsProbes bool
 	// Unreachable are the brokers with which this one has no working connection in one direction or in both.
@@ -116,4 +118,5 @@ func reportFields(f *calls.Fields, r *Report) {
 	calls.Int(f, &r.ReturnsIn)
 	calls.Bool(f, &r.Unavailable)
 	calls.Bool(f, &r.Closed)
+	calls.Int(f, &r.BytesPerSecond)
 }

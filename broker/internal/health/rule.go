@@ -27,6 +27,8 @@ const (
 	slowLatency = 10 * time.Millisecond
 	slowFactor  = 8
 	slowAfter   = 10 * time.Second
+	// busyBytesPerSecond is the least load that can explain a high latency.
+	busyBytesPerSecond = 8 << 20
 
 	// chosenAfter is how long a broker must be the chosen end of a failed link. Links that fail together are not all
 	// reported at the same moment.
@@ -86,9 +88,9 @@ func lasted(before time.Duration, holds bool) time.Duration {
 // decide returns the broker's next report.
 func (u *rule) decide(o *observation) Report {
 	r := Report{Broker: o.self, Stalled: o.disk.Stalled, Latency: o.disk.Latency, PeerLatency: o.peerLatency(),
-		Unreachable: o.unreachable, FailedLinks: o.failedLinks, Starting: o.starting}
+		Unreachable: o.unreachable, FailedLinks: o.failedLinks, Starting: o.starting, BytesPerSecond: o.disk.BytesPerSecond}
 	u.peersSync = lasted(u.peersSync, r.PeerLatency > 0 && r.PeerLatency < suspectAfter)
-	u.slower = lasted(u.slower, u.isSlower(&r))
+	u.slower = lasted(u.slower, u.isSlower(&r) && !o.writesMore())
 	u.chosen = lasted(u.chosen, u.isChosenEnd(o, r))
 
 	r.Fault = u.fault(o)
@@ -109,8 +111,8 @@ func (u *rule) decide(o *observation) Report {
 	return r
 }
 
-// peerLatency returns the latency that the disks of a majority achieve without this one, or 0 if too few have told
-// theirs. A large cluster is represented by the brokers that have reported.
+// peerLatency returns the latency that the disks of a majority of the running brokers achieve without this one, or 0 if
+// too few have told theirs. A large cluster is represented by the brokers that have reported.
 func (o *observation) peerLatency() time.Duration {
 	var latencies []time.Duration
 	for _, r := range o.others {
@@ -118,12 +120,23 @@ func (o *observation) peerLatency() time.Duration {
 			latencies = append(latencies, r.Latency)
 		}
 	}
-	majority := max(min(o.brokers, comparedWith), len(o.others)+1)/2 + 1
+	running := max(o.brokers-len(o.unreachable), 3)
+	majority := max(min(running, comparedWith), len(o.others)+1)/2 + 1
 	if len(latencies) < majority {
 		return 0
 	}
 	slices.Sort(latencies)
 	return latencies[majority-1]
+}
+
+// writesMore reports whether this disk is busy, and most others have less than half of its load. Its latency then says
+// nothing about its health, and it would write the same bytes as a follower.
+func (o *observation) writesMore() bool {
+	idler := 0
+	for _, r := range o.others {
+		idler += oneIf(2*r.BytesPerSecond < o.disk.BytesPerSecond)
+	}
+	return o.disk.BytesPerSecond >= busyBytesPerSecond && 2*idler > len(o.others)
 }
 
 func (u *rule) isSlower(r *Report) bool {

@@ -47,6 +47,14 @@ func TestSlowDiskKeepsItsClients(t *testing.T) {
 	m.within(lifetime + reconnectTime + step)
 }
 
+func TestDiskHangsWhileAnotherBrokerIsDown(t *testing.T) {
+	m := newModel(t, 4)
+	m.brokers[0].crashed = true
+	m.stays(time.Minute)
+	m.brokers[1].hangs = true
+	m.within(hungAfter, 1)
+}
+
 func TestNothingMoves(t *testing.T) {
 	for name, fault := range map[string]func(b []*modelBroker){
 		"all disks hang": func(b []*modelBroker) { b[0].hangs, b[1].hangs, b[2].hangs = true, true, true },
@@ -56,6 +64,7 @@ func TestNothingMoves(t *testing.T) {
 		},
 		"two disks are slow":         func(b []*modelBroker) { b[0].latency, b[1].latency = time.Second, time.Second },
 		"a slower disk is fast":      func(b []*modelBroker) { b[0].latency = 9 * time.Millisecond },
+		"one disk has all the load":  func(b []*modelBroker) { b[0].latency, b[0].written = time.Second, 100<<20 },
 		"a broker crashes":           func(b []*modelBroker) { b[0].crashed = true },
 		"a broker freezes":           func(b []*modelBroker) { b[0].frozen = true },
 		"two brokers crash":          func(b []*modelBroker) { b[0].crashed, b[1].crashed = true, true },

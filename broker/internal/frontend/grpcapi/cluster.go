@@ -18,14 +18,11 @@ type clusterService struct {
 	stopping context.Context
 }
 
-func (s *clusterService) metadata(ctx context.Context, topics []string) (*pb.Metadata, error) {
+func (s *clusterService) metadata(ctx context.Context, topics []string) *pb.Metadata {
 	if len(topics) == 0 {
 		topics = nil
 	}
 	m := s.current(ctx, topics)
-	if m.Stale {
-		return nil, toStatus(api.Errorf(api.CodeLeaderNotAvailable, "this broker's metadata is stale: use another broker"))
-	}
 	out := &pb.Metadata{ClusterId: m.ClusterID, ControllerId: int32(m.Controller), Version: m.Version,
 		FeatureLevel: int32(m.Level)}
 	for _, b := range m.Brokers {
@@ -42,7 +39,7 @@ func (s *clusterService) metadata(ctx context.Context, topics []string) (*pb.Met
 		}
 		out.Topics = append(out.Topics, topic)
 	}
-	return out, nil
+	return out
 }
 
 // current returns the broker's metadata. If a topic is not in it, the broker first brings its metadata up to date. If
@@ -62,7 +59,7 @@ func (s *clusterService) current(ctx context.Context, topics []string) api.Metad
 }
 
 func (s *clusterService) GetMetadata(ctx context.Context, req *pb.GetMetadataRequest) (*pb.Metadata, error) {
-	return s.metadata(ctx, req.GetTopics())
+	return s.metadata(ctx, req.GetTopics()), nil
 }
 
 // WatchMetadata asks for the next change before it reads, so that no change falls between the two. Changes that
@@ -73,10 +70,7 @@ func (s *clusterService) WatchMetadata(
 	var last *pb.Metadata
 	for {
 		changed := brokerOf(stream.Context()).MetadataChanged()
-		m, err := s.metadata(stream.Context(), req.GetTopics())
-		if err != nil {
-			return err
-		}
+		m := s.metadata(stream.Context(), req.GetTopics())
 		if last == nil || !sameMetadata(last, m) {
 			if err := stream.Send(m); err != nil {
 				return err

@@ -112,12 +112,15 @@ func (f *timedFile) ReadAt(b []byte, off int64) (int, error) {
 
 func (f *timedFile) WriteAt(b []byte, off int64) (int, error) {
 	defer f.t.begin().end()
+	f.t.written.Add(int64(len(b)))
 	return f.File.WriteAt(b, off)
 }
 
 func (f *timedFile) WriteVecAt(bufs [][]byte, off int64) (int64, error) {
 	defer f.t.begin().end()
-	return f.File.WriteVecAt(bufs, off)
+	n, err := f.File.WriteVecAt(bufs, off)
+	f.t.written.Add(n)
+	return n, err
 }
 
 func (f *timedFile) Preallocate(off, n int64) error {

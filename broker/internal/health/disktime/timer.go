@@ -29,6 +29,8 @@ type Sample struct {
 	// Latency is the lower quartile of the recent syncs, or 0 if there were none. Large syncs and a busy processor
 	// delay some syncs, but only a slow disk delays nearly all.
 	Latency time.Duration
+	// BytesPerSecond is the rate of the recent writes.
+	BytesPerSecond int64
 	// InUse says that some of the recent syncs were not probes.
 	InUse bool
 	// Idle says that no sync has finished since the previous sample.
@@ -45,14 +47,16 @@ func (i *interval) end() { i.underWay.Add(-1) }
 
 // syncs are those that have finished in one interval.
 type syncs struct {
-	took  []time.Duration
-	inUse bool
+	took    []time.Duration
+	inUse   bool
+	written int64 // bytes
 }
 
 // Timer times one disk. It is safe for concurrent use, but only one goroutine may call Sample.
 type Timer struct {
 	current     atomic.Pointer[interval]
 	directWrite atomic.Int64 // the duration of a direct write that no sync has followed yet
+	written     atomic.Int64 // bytes since the last sample
 
 	mu       sync.Mutex
 	finished syncs
@@ -102,6 +106,7 @@ func (t *Timer) timeSync(sync func() error, probe bool) error {
 // Sample ends an interval, which has lasted for step.
 func (t *Timer) Sample(step time.Duration) Sample {
 	finished := t.takeFinished()
+	finished.written = t.written.Swap(0)
 	s := Sample{Idle: len(finished.took) == 0}
 	t.sinceSync += step
 	if !s.Idle {
@@ -119,6 +124,7 @@ func (t *Timer) Sample(step time.Duration) Sample {
 	for _, r := range t.recent {
 		took = append(took, r.took...)
 		s.InUse = s.InUse || r.inUse
+		s.BytesPerSecond += int64(float64(r.written) / (window * step.Seconds()))
 	}
 	if len(took) > 0 {
 		slices.Sort(took)
