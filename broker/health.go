@@ -37,7 +37,12 @@ func (b *Broker) healthView() health.View {
 }
 
 func (b *Broker) isUnavailable(id api.BrokerID) bool { return b.healthView().Of(id).Unavailable }
-func (b *Broker) isClosed(id api.BrokerID) bool      { return b.healthView().Of(id).Closed }
+
+// isClosed is true from the moment when the calls to a hanging broker are failed, so that no further one gets stuck.
+func (b *Broker) isClosed(id api.BrokerID) bool {
+	r := b.healthView().Of(id)
+	return r.Closed || r.Standing() == transport.Hung
+}
 
 // watchHealth starts the monitor. Logging and leadership transfers can wait for a sick disk, so each has a goroutine of
 // its own. The monitor ends before any part closes, because its probes write to the data directory.
@@ -100,18 +105,17 @@ func (b *Broker) applyHealth(v health.View) {
 	}
 	b.transport.SetStandings(standings)
 	b.transport.DeposeStalledLeaders(b.node.Latest().SetsAsideAutomatically(b.cfg.ID))
-	b.divertClients(v)
+	b.divertClients(own)
 	b.health.applied.Notify()
 }
 
 // divertClients keeps the clients that look for leaders for as long as this broker can tell them where those are, or
 // leads a partition that no other broker can take.
-func (b *Broker) divertClients(v health.View) {
-	own := v.Of(b.cfg.ID)
+func (b *Broker) divertClients(own *health.Report) {
 	var refusal error
 	if own.Aside {
-		refusal = api.Errorf(api.CodeLeaderNotAvailable, "broker %d is set aside: %s; use another broker", b.cfg.ID,
-			v.Cause(b.cfg.ID))
+		refusal = api.Errorf(api.CodeLeaderNotAvailable, "broker %d is set aside: use another broker, and see "+
+			"'flotilla cluster status' for the cause", b.cfg.ID)
 	}
 	for protocol, front := range b.fronts {
 		if protocol.Audience == server.AnyBroker || protocol.Audience == server.Leaders && own.Closed {

@@ -98,6 +98,11 @@ func TestCutOffBrokerVouchesOnlyForItsOwnPartitions(t *testing.T) {
 		}
 		return nil
 	})
+	for _, p := range c.Broker(id).Metadata([]string{"t"}).Topics[0].Partitions {
+		if p.Leader != api.NoBroker && p.Leader != id {
+			t.Errorf("it names a leader that it cannot reach: %+v", p)
+		}
+	}
 	if c.Broker(id).Metadata([]string{"single"}).Stale {
 		t.Error("its metadata of its own partition is stale")
 	}

@@ -16,7 +16,7 @@ import (
 // Metadata implements api.Cluster.
 func (ad *Admin) Metadata(topics []string) api.Metadata {
 	m := ad.localMetadata(topics)
-	m.Stale = ad.namesStaleLeader(&m)
+	ad.dropStaleLeaders(&m)
 	return m
 }
 

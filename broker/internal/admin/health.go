@@ -46,19 +46,20 @@ func (ad *Admin) isKnownSick(id api.BrokerID) bool {
 	return view.Of(id).DiskHangs() || view.Of(id).Unavailable || view.LinkFailed(ad.route.ID, id)
 }
 
-// namesStaleLeader reports whether this broker gets no changes of the metadata, and has evidence against one of the
-// leaders that its metadata names.
-func (ad *Admin) namesStaleLeader(m *api.Metadata) bool {
+// dropStaleLeaders removes the leaders that this broker cannot confirm while it gets no changes of the metadata.
+func (ad *Admin) dropStaleLeaders(m *api.Metadata) {
 	if !ad.cfg.Health().Of(ad.route.ID).Unavailable || ad.cfg.Answers(m.Controller) {
-		return false
+		return
 	}
-	for _, t := range m.Topics {
-		for _, p := range t.Partitions {
+	for i := range m.Topics {
+		t := &m.Topics[i]
+		t.Partitions = slices.Clone(t.Partitions) // other answers share them
+		for j, p := range t.Partitions {
 			leader, err := ad.route.FindLeader(api.TopicPartition{Topic: t.Name, Partition: p.Partition})
 			if err != nil || leader != p.Leader || !ad.cfg.Answers(leader) {
-				return true
+				t.Partitions[j].Leader = api.NoBroker
+				m.Stale = true
 			}
 		}
 	}
-	return false
 }

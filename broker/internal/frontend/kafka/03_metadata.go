@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -32,7 +33,7 @@ func (s *service) metadata(ctx context.Context, r *request, req *kmsg.MetadataRe
 		r.conn.log.Debug("closing the connection: metadata is not available yet")
 		return nil
 	}
-	if m.Stale { // after any answer, a client would go on asking this broker
+	if m.Stale && time.Since(r.conn.about.Since) > staleAnswersFor {
 		r.conn.log.Debug("closing the connection: the metadata is stale")
 		return nil
 	}
@@ -59,6 +60,10 @@ func (s *service) metadata(ctx context.Context, r *request, req *kmsg.MetadataRe
 	return resp
 }
 
+// staleAnswersFor is how long a new connection gets incomplete metadata from a broker that is cut off. The client may
+// reach no better broker, and needs the leaders that this one knows. But after any answer it goes on asking this one.
+const staleAnswersFor = 3 * time.Second
+
 // current returns the metadata of topics; nil means all. If one of them is not known here or has no leader, the
 // metadata is brought up to date first, since the client may have heard of the topic from another broker. current
 // returns false if that was not possible: then topics that are called unknown may exist. Metadata without any broker
@@ -74,7 +79,7 @@ func (s *service) current(ctx context.Context, names []string) (api.Metadata, bo
 	synced := s.broker.SyncMetadata(ctx)
 	if names == nil && len(m.Brokers) > 0 { // one leaderless partition must not double the work for all topics
 		if now := s.broker.Metadata([]string{}); now.Version == m.Version {
-			now.Topics = m.Topics
+			now.Topics, now.Stale = m.Topics, m.Stale
 			return now, synced
 		}
 	}
