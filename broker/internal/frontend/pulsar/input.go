@@ -20,6 +20,8 @@ type frame struct {
 	command any
 	content []byte
 	arrived time.Time
+	// tooLarge is set for a send whose content was skipped.
+	tooLarge error
 
 	buffer            *[]byte // nil unless it can be reused
 	pending, reserved int64
@@ -69,7 +71,7 @@ func (c *conn) read() (*frame, error) {
 	}
 	size, err := checkSize(sizes, c.server.maxMessage+framePadding)
 	if err != nil {
-		return nil, err
+		return c.skipSend(sizes, err)
 	}
 	_, _ = c.in.Discard(4)
 	f := new(frame)
@@ -92,6 +94,28 @@ func (c *conn) read() (*frame, error) {
 		f.buffer = buffer
 	}
 	return f, err
+}
+
+// skippedFrameMax is the size of the largest frame that is skipped.
+const skippedFrameMax = 256 << 20
+
+// skipSend reads only the command of an oversized send, so that it can be refused. A client whose connection is closed
+// would resend it until its timeout. Any other oversized frame ends the connection.
+func (c *conn) skipSend(sizes []byte, tooLarge error) (*frame, error) {
+	size, err := checkSize(sizes, skippedFrameMax)
+	if err != nil {
+		return nil, tooLarge
+	}
+	head, err := c.in.Peek(len(sizes) + int(binary.BigEndian.Uint32(sizes[4:])))
+	if err != nil {
+		return nil, tooLarge
+	}
+	command, _, err := wire.Decode(head[4:])
+	if _, sends := command.(*wire.Send); err != nil || !sends {
+		return nil, tooLarge
+	}
+	_, err = c.in.Discard(4 + size)
+	return &frame{command: command, arrived: time.Now(), tooLarge: tooLarge}, err
 }
 
 // reserve raises the memory of a frame to size bytes.

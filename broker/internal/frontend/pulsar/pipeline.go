@@ -45,6 +45,10 @@ func newEntry(f *frame, r *wire.Send, p *producer) *entry {
 	e := &entry{frame: f, send: r, size: len(f.content) + len(p.name) + 128}
 	e.transaction = transactionOf(r.TxnMost, r.TxnLeast)
 	m := &e.metadata
+	if f.tooLarge != nil {
+		e.invalid, m.Sequence = f.tooLarge, r.Sequence
+		return e
+	}
 	if e.payload, e.invalid = m.Decode(f.content); e.invalid != nil {
 		return e
 	}

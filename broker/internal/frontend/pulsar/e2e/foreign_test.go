@@ -72,4 +72,9 @@ func advertisedSize(c cluster) {
 	p := c.at("limited").produce("limited").write(message(0, value), message(1, "next"))
 	equal(c, expect[wire.SendError](p).Code, wire.NotAllowed)
 	p.receipts(0)
+	p.write(message(2, value+value), message(3, "behind a frame that is too large"))
+	refusal := expect[wire.SendError](p)
+	equal(c, refusal.Code, wire.NotAllowed)
+	equal(c, refusal.Sequence, 2)
+	p.receipts(1)
 }
