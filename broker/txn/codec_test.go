@@ -20,7 +20,7 @@ func oneOfEach() []Event {
 	return []Event{
 		&Init{"x", 60_000, 1 << 40, 7, 9},
 		&Register{"x", 1 << 40, epochMax, parts},
-		&End{"x", 5, 6, true, true, -1, 0},
+		&End{"x", 5, 6, true, true, -1, 0, false},
 		&Abort{"x", 3, 9},
 		&Done{"x", 4},
 		&Forget{1 << 41},
@@ -94,7 +94,7 @@ func busy(t testing.TB) *Machine {
 			apply(&Register{id, pid, 0, parts})
 		}
 		if i > 1 {
-			apply(&End{id, pid, 0, true, true, -1, 0})
+			apply(&End{id, pid, 0, true, true, -1, 0, false})
 		}
 		if i > 2 {
 			apply(&Done{id, 1})
@@ -139,7 +139,7 @@ func TestRoom(t *testing.T) {
 	}{
 		{&Init{"new", 1, -1, -1, 50}, api.CodeStorageFull},
 		{&Register{"empty", 0, 0, oneOfEach()[1].(*Register).Partitions}, api.CodeStorageFull},
-		{&End{"ongoing", 1, 0, true, true, -1, 0}, 0},
+		{&End{"ongoing", 1, 0, true, true, -1, 0, false}, 0},
 	} {
 		res := m.Apply(EncodeCommand(full, c.ev), time.Now(), 1).([]Result)[0]
 		if c.want == 0 && res.Err != nil || c.want != 0 && api.CodeOf(res.Err) != c.want {

@@ -11,7 +11,8 @@ import (
 // begun by a newer one. A request by a newer connection is right: another process may end what this one has begun.
 //
 // The connections are those of this broker. Of a transaction that was begun in an earlier term, here or elsewhere, the
-// coordinator knows no connection. It then takes requests only from connections that are newer than its own term.
+// coordinator knows no connection. It then takes requests only from connections that are newer than its own term,
+// or on which the client is known to wait.
 
 // noteConnection comes before a Register is queued. So an End that is queued behind it is checked against it.
 func (t *term) noteConnection(ref api.TransactionRef) {
@@ -37,7 +38,7 @@ func (t *term) checkConnection(ev Event) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	oldest, noted := t.begunOn[e.ID]
-	if !noted {
+	if !noted && !e.clientWaits {
 		oldest = t.firstConnection
 	}
 	if e.connection < oldest {

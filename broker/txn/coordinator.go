@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/calloption"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/service"
 	"github.com/flotilla-log/flotilla/partition/wallclock"
@@ -235,7 +236,7 @@ func (c *Coordinator) Verify(ref api.TransactionRef, partitions []Participant) (
 // CodeUnknownProducer, CodeProducerFenced, CodeConcurrentTransactions, api.ErrOldConnection.
 func (c *Coordinator) End(ctx context.Context, req api.EndTransactionRequest) (api.ProducerID, error) {
 	t, res, err := c.do(ctx, &End{ID: req.TransactionalID, ProducerID: req.Producer.ID, Epoch: req.Producer.Epoch,
-		Commit: req.Commit, Raise: req.NextEpoch, connection: req.Connection})
+		Commit: req.Commit, Raise: req.NextEpoch, connection: req.Connection, clientWaits: calloption.ClientWaits(ctx)})
 	if err != nil {
 		return api.ProducerID{}, err
 	}

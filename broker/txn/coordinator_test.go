@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/calloption"
 	"github.com/flotilla-log/flotilla/broker/service"
 )
 
@@ -387,6 +388,24 @@ func TestLateEnd(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A client that still waits is believed after a move, but not if the transaction has used a newer connection since.
+func TestEndOfAWaitingClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newCluster(t).lead()
+		defer n.LeaderStop()
+		ref, end := n.endTwice()
+		n.register(ref, "a")
+		ctx := calloption.WithWaitingClient(t.Context())
+		if _, err := n.End(ctx, end); !errors.Is(err, api.ErrOldConnection) {
+			t.Fatalf("in the same term: %v", err)
+		}
+		n.takeOver()
+		if _, err := n.End(ctx, end); err != nil || n.state() != CompleteCommit {
+			t.Fatalf("%v, and the transaction is %v", err, n.state())
+		}
+	})
 }
 
 // endTwice has an old client commit a transaction by a second connection. late is its request on the first one.

@@ -52,7 +52,8 @@ type End struct {
 	Raise bool
 	Spare int64
 
-	connection uint64 // by which the request came: see connections.go. It is not stored
+	connection  uint64 // by which the request came: see connections.go. It is not stored
+	clientWaits bool   // see calloption.ClientWaits; not stored
 }
 
 // Abort ends a transaction that its client does not end: it has timed out, or an operator wishes so.

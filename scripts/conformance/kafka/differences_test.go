@@ -113,8 +113,44 @@ func TestProducersWhileMemoryIsShort(t *testing.T) {
 	finishWriters(t, c, writers, false)
 }
 
+// TestCommitAfterCoordinatorMove kills the coordinator of a transaction of kafkajs, which never resends an EndTxn. The
+// producer has written to all brokers, so its connection is older than the new coordinator.
+func TestCommitAfterCoordinatorMove(t *testing.T) {
+	const name, records = "moved", 40
+	t.Setenv("NODE_PATH", cache("js", "node_modules"))
+	argv := kafkaJS().orSkip(t).argv
+	c := startCluster(t)
+	c.createTopic(t, name, 3)
+	p := programProducer{running: start(t, func(string) {}, argv, "transact", strings.Join(c.seeds(), ","), name, name)}
+	for i := range records {
+		if err := p.send(i); err != nil {
+			t.Fatal(err)
+		}
+	}
+	eventually(t, "the transaction has its records", func() error {
+		ends := c.ends(t, name)
+		return expect("the records", ends[0]+ends[1]+ends[2], records)
+	})
+	await := func(state string) (coordinator int32) {
+		eventually(t, "the transaction is "+state, func() error {
+			adm := kadm.NewClient(c.client(t)) // an older one would keep asking the dead coordinator
+			defer adm.Close()
+			described, err := adm.DescribeTransactions(testContext(t), name)
+			coordinator = described[name].Coordinator
+			return errors.Join(err, expect("the state", described[name].State, state))
+		})
+		return coordinator
+	}
+	c.kill(await("Ongoing"))
+	await("Ongoing")
+	if err := p.close(); err != nil {
+		t.Fatal(err)
+	}
+	await("CompleteCommit")
+}
+
 // TestCommitOnStaleConnection has the broker refuse the first EndTxn of each client of the older transaction protocol.
-// All but kafkajs send it again.
+// All but kafkajs send it again. kafkajs has one connection to a broker, so only another process can cause this.
 func TestCommitOnStaleConnection(t *testing.T) {
 	t.Setenv("NODE_PATH", cache("js", "node_modules"))
 	c := startCluster(t)
@@ -149,9 +185,8 @@ func TestCommitOnStaleConnection(t *testing.T) {
 	})
 }
 
-// commitOnStaleConnection adds a transaction's partition again by a newer connection, which has the same effect on the
-// client's connection as a new term of the coordinator. name is the topic and the transactional ID. It checks that
-// the transaction's state agrees with the result of commit, and returns that.
+// commitOnStaleConnection adds a transaction's partition again by a newer connection. name is the topic and the
+// transactional ID. It checks that the transaction's state agrees with the result of commit, and returns that.
 func commitOnStaleConnection(t *testing.T, c *cluster, name string, commit func() error) error {
 	eventually(t, "the transaction has a record", func() error { return expect("the end", c.ends(t, name)[0], 1) })
 	described, err := c.adm.DescribeTransactions(testContext(t), name)

@@ -3,24 +3,38 @@ package kafka
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/calloption"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // EndTxn, versions 0 to 5. v2: PRODUCER_FENCED; v3: flexible; v5: the producer ID and epoch for the next transaction
 // (KIP-890).
 
+// hangUpWait is how long a connection must stay open after a request to count as in use. A client closes a connection
+// that it gives up, and that arrives directly behind a request that the network has delayed.
+const hangUpWait = time.Second
+
 func (s *service) endTxn(ctx context.Context, r *request, req *kmsg.EndTxnRequest) reply {
 	resp := req.ResponseKind().(*kmsg.EndTxnResponse)
 	resp.ProducerID, resp.ProducerEpoch = -1, -1
-	id, err := s.broker.EndTransaction(ctx, api.EndTransactionRequest{
+	end := api.EndTransactionRequest{
 		TransactionRef: r.transaction(req.TransactionalID, req.ProducerID, req.ProducerEpoch), Commit: req.Commit,
 		NextEpoch: req.Version >= 5,
 		// Older clients register partitions by themselves, and pause for long if they come before the markers are written.
 		Prompt: req.Version >= 5,
-	})
+	}
+	id, err := s.broker.EndTransaction(ctx, end)
+	if errors.Is(err, api.ErrOldConnection) && r.conn.client().Software == "" {
+		// kafkajs, which tells no name, never resends an EndTxn. Its commit would fail after each move of the coordinator.
+		if open := server.Pause(r.conn.ctx, hangUpWait); open {
+			id, err = s.broker.EndTransaction(calloption.WithWaitingClient(ctx), end)
+		}
+	}
 	if errors.Is(err, api.ErrOldConnection) {
 		r.conn.log.Info("dropping a stale EndTxn request and its connection", "error", err)
 		return nil

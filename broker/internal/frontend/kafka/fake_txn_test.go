@@ -2,16 +2,19 @@ package kafka
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/calloption"
 )
 
 // What the fake broker was asked last about transactions, and what it is to answer.
 
 type fakeTransactions struct {
-	asked any   // the last request
-	err   error // the answer to all of them
+	asked       any         // the last request
+	err         error       // the answer to all of them
+	clientWaits atomic.Bool // at the last EndTransaction
 }
 
 // note returns the error to answer with.
@@ -47,7 +50,8 @@ func (f *fakeBroker) CommitTransactionOffsets(_ context.Context, req api.Transac
 	return f.note(req)
 }
 
-func (f *fakeBroker) EndTransaction(_ context.Context, req api.EndTransactionRequest) (api.ProducerID, error) {
+func (f *fakeBroker) EndTransaction(ctx context.Context, req api.EndTransactionRequest) (api.ProducerID, error) {
+	f.txn.clientWaits.Store(calloption.ClientWaits(ctx))
 	return api.ProducerID{ID: 7, Epoch: 2}, f.note(req)
 }
 

@@ -2,7 +2,9 @@ package kafka
 
 import (
 	"fmt"
+	"net"
 	"testing"
+	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -108,6 +110,33 @@ func TestAddPartitionsToTxn(t *testing.T) {
 	got := ask[*kmsg.AddPartitionsToTxnResponse](dial(t, addr), req).Topics[0].Partitions
 	if got[0].ErrorCode != errOperationNotAttempted || got[1].ErrorCode != errUnknownTopicOrPartition {
 		t.Errorf("errors %+v", got)
+	}
+}
+
+func TestEndTxnOfAWaitingClient(t *testing.T) {
+	for _, test := range []struct {
+		software       string
+		hangsUp, waits bool
+	}{{"", false, true}, {"", true, false}, {"librdkafka", false, false}} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFake()
+			f.txn.err = api.Errorf(api.CodeInvalidTransactionState, "late: %w", api.ErrOldConnection)
+			s := New(api.Open(f), Options{})
+			defer s.Stop(t.Context())
+			client, server := net.Pipe()
+			c := newConn(s, api.DefaultKafkaListener, server)
+			c.about.Software = test.software
+			go func() {
+				_, _ = client.Write(encode(kmsg.NewPtrEndTxnRequest(), 1))
+				if test.hangsUp {
+					_ = client.Close()
+				}
+			}()
+			c.run()
+			if got := f.txn.clientWaits.Load(); got != test.waits {
+				t.Errorf("%+v: the coordinator got %+v", test, got)
+			}
+		})
 	}
 }
 
