@@ -12,14 +12,17 @@ import (
 
 // A checkpoint is all groups, sorted by name, in the codec's terms:
 //
-//	byte     version: 3 with a streams group, else 2 if an offset that waits for a transaction has an order of its
-//	         own, else 1
+//	byte     version: 4 with retentions, else 3 with a streams group, else 2 if an offset that waits for a
+//	         transaction has an order of its own, else 1
 //	uvarint  number of groups; each: uvarint length, fields
+//	uvarint  in version 4, number of groups with a retention of their own; each: name, end
 //
 // Equal states give equal bytes.
 const (
-	orderedCheckpoint = 2
-	checkpointVersion = 3
+	orderedCheckpoint   = 2
+	streamsCheckpoint   = 3
+	retentionCheckpoint = 4
+	checkpointVersion   = retentionCheckpoint
 )
 
 func encodeCheckpoint(groups map[string]*group, expectedBytes int64) []byte {
@@ -28,14 +31,14 @@ func encodeCheckpoint(groups map[string]*group, expectedBytes int64) []byte {
 	var scratch []byte
 	for _, id := range slices.Sorted(maps.Keys(groups)) {
 		if groups[id].streams() {
-			b[0] = checkpointVersion
+			b[0] = streamsCheckpoint
 		} else if groups[id].ordered() {
 			b[0] = max(b[0], orderedCheckpoint)
 		}
 		scratch = putGroup(scratch[:0], groups[id])
 		b = wire.PutBytes(b, scratch)
 	}
-	return b
+	return putRetentions(b, groups)
 }
 
 func putGroup(b []byte, g *group) []byte {
@@ -87,7 +90,8 @@ func putOffset(b []byte, o offset) []byte {
 func decodeCheckpoint(b []byte) (map[string]*group, error) { return newReader(b).checkpoint() }
 
 func (r *reader) checkpoint() (map[string]*group, error) {
-	if v := r.Byte(); v > checkpointVersion {
+	v := r.Byte()
+	if v > checkpointVersion {
 		return nil, fmt.Errorf("%w: checkpoint version %d", wire.ErrNewerFormat, v)
 	} else if v == 0 {
 		return nil, fmt.Errorf("%w: checkpoint version 0", wire.ErrMalformed)
@@ -105,6 +109,9 @@ func (r *reader) checkpoint() (map[string]*group, error) {
 			return nil, r.Err()
 		}
 		groups[g.id] = g
+	}
+	if v >= retentionCheckpoint {
+		r.retentions(groups)
 	}
 	return groups, r.End()
 }

@@ -127,7 +127,11 @@ func payloadOf(ev Event) []byte {
 		return wire.PutString(wire.PutInt(wire.PutString(b, e.Group), int64(e.Generation)), e.Reason)
 	case *Commit:
 		b = wire.PutInt(wire.PutStrings(b, e.Group, e.MemberID, e.InstanceID), int64(e.Generation))
-		return putOffsets(b, e.Offsets)
+		b = putOffsets(b, e.Offsets)
+		if e.RetentionMs != 0 {
+			b = wire.PutInt(b, e.RetentionMs)
+		}
+		return b
 	case *TxnCommit:
 		b = wire.PutInt(wire.PutStrings(b, e.Group, e.MemberID, e.InstanceID), int64(e.Generation))
 		return putOffsets(wire.PutUint(wire.PutInt(b, e.ProducerID), e.Number), e.Offsets)
@@ -238,7 +242,7 @@ func (r *reader) payload(kind eventKind) Event {
 	case kindRebalance:
 		return &Rebalance{Group: r.Str(), Generation: r.Int32(), Reason: r.Str()}
 	case kindCommit:
-		return &Commit{Group: r.Str(), MemberID: r.Str(), InstanceID: r.Str(), Generation: r.Int32(), Offsets: r.offsets()}
+		return r.commit()
 	case kindSetOffsets:
 		return &SetOffsets{Group: r.Str(), Offsets: r.offsets()}
 	case kindDelete:
@@ -284,6 +288,14 @@ func (r *reader) join() *Join {
 		SessionMs: r.Int32(), RebalanceMs: r.Int32(), ProtocolType: r.Str(), Protocols: wire.List(&r.Reader, 2, r.protocol),
 		RequireMemberID: r.Bool(), Native: r.Bool(), Newer: r.More() && r.Bool(),
 	}
+}
+
+func (r *reader) commit() *Commit {
+	e := &Commit{Group: r.Str(), MemberID: r.Str(), InstanceID: r.Str(), Generation: r.Int32(), Offsets: r.offsets()}
+	if r.More() {
+		e.RetentionMs = r.Int()
+	}
+	return e
 }
 
 func (r *reader) protocol() api.GroupProtocol {

@@ -29,7 +29,7 @@ func oneOfEach() []Event {
 		&JoinDeadline{"g", 12},
 		&SyncDeadline{"g", 3, []string{"a", "b"}},
 		&Rebalance{"g", 3, "because"},
-		&Commit{"g", "m", "i", -1, offsets},
+		&Commit{"g", "m", "i", -1, offsets, 1 << 40},
 		&SetOffsets{"g", offsets}, &Forget{"g", offsets},
 		&Delete{"g"},
 		&ExpireOffsets{1 << 33},

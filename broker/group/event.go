@@ -103,6 +103,8 @@ type Commit struct {
 	Group, MemberID, InstanceID string
 	Generation                  int32
 	Offsets                     []api.OffsetCommit // CommitTime is not used: the event's time is taken
+	// RetentionMs, unless it is 0, needs feature.OffsetRetention. See retention.go.
+	RetentionMs int64
 }
 
 // SetOffsets sets (or, where negative, removes) offsets of a group without members.

@@ -25,7 +25,7 @@ func (c *Coordinator) CommitOffsets(ctx context.Context, ref api.MemberRef, offs
 	ref = t.outside(ref)
 	res, err := t.propose(ctx, &Commit{
 		Group: ref.Group, MemberID: ref.MemberID, InstanceID: ref.InstanceID, Generation: ref.Generation,
-		Offsets: t.identify(ref, offsets),
+		Offsets: t.identify(ref, offsets), RetentionMs: c.ownRetention(ctx),
 	})
 	if err != nil {
 		return err

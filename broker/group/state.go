@@ -57,6 +57,8 @@ type group struct {
 	newcomer bool
 	// phaseSince and emptySince are Unix ms by the proposers' clocks.
 	phaseSince, emptySince int64
+	// keptUntil is such a time too, before which no offset expires, or 0. See retention.go.
+	keptUntil int64
 	// nextSeq numbers members in the order of their first join.
 	nextSeq uint64
 	// since tells older partitions from younger ones: it is the ID that the cluster's next partition was to get when

@@ -16,6 +16,7 @@ func (s *step) commit(e *Commit) {
 	}
 	if s.offsetsFit(e.Offsets) {
 		s.store(e.Offsets)
+		s.retain(e.RetentionMs)
 	}
 }
 
@@ -105,7 +106,7 @@ func (s *step) store(offsets []api.OffsetCommit) {
 // Stable group of consumers, only offsets of topics that nobody subscribes to expire, and age from their commit.
 func (g *group) expired(at, retentionMs int64) []api.TopicPartition {
 	due := g.expiryRule(at, retentionMs)
-	if due == nil {
+	if due == nil || g.keptUntil > max(at, 0) {
 		return nil
 	}
 	var tps []api.TopicPartition

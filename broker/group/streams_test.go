@@ -352,7 +352,7 @@ func TestOnlyStreamsGroupsNeedTheNewestCheckpoint(t *testing.T) {
 	with := checkpoint(t, m)[0]
 	m.Apply(EncodeCommand(Limits{}, &Leave{Group: "s", MemberID: "m"}, &Join{Group: "s", NewID: "c",
 		ProtocolType: "consumer", Protocols: []api.GroupProtocol{{Name: "range"}}}), time.UnixMilli(6), 2)
-	if without := checkpoint(t, m)[0]; with != checkpointVersion || without != 1 {
+	if without := checkpoint(t, m)[0]; with != streamsCheckpoint || without != 1 {
 		t.Errorf("checkpoint version %d with a streams group, and %d after it has become classic", with, without)
 	}
 	checkMachine(t, m)

@@ -8,10 +8,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/calloption"
 )
 
-// OffsetCommit, versions 1 to 10. v2 to v4: retention time, which is ignored; v6: leader epoch; v7: static members; v8:
-// flexible; v10: topic IDs.
+// OffsetCommit, versions 1 to 10. v2 to v4: retention time; v6: leader epoch; v7: static members; v8: flexible;
+// v10: topic IDs.
 
 // commitRetries bounds how many partitions or topics of a request are refused one by one, so that the others can be
 // committed.
@@ -29,7 +30,7 @@ func (c commitPlaces) fail(tp api.TopicPartition, code int16) {
 func (s *service) offsetCommit(ctx context.Context, _ *request, req *kmsg.OffsetCommitRequest) reply {
 	return s.commitEach(req, math.MinInt64, func(offsets []api.OffsetCommit) error {
 		s.resolveEarliest(ctx, offsets)
-		return s.broker.CommitOffsets(ctx, memberOf(req), offsets)
+		return s.broker.CommitOffsets(calloption.WithRetention(ctx, req.RetentionTimeMillis), memberOf(req), offsets)
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/calloption"
 )
 
 // A consumer that commits asynchronously sends its next commit before the last one has its answer. If each waited for a
@@ -138,6 +139,9 @@ func (s *service) commitMerged(run []queuedCommit) bool {
 	}
 	ctx, cancel := context.WithTimeout(s.aborting, callTimeout)
 	defer cancel()
+	for _, q := range run {
+		ctx = calloption.WithRetention(ctx, q.message().RetentionTimeMillis)
+	}
 	err := s.broker.CommitOffsets(ctx, memberOf(run[0].message()), merged.offsets)
 	if err != nil && dependsOnOffsets(err) {
 		return false
