@@ -82,6 +82,8 @@ type Plan struct {
 	OrphanAge        time.Duration
 	// Growth adds a topic that gains partitions automatically.
 	Growth bool
+	// Resuming adds Kafka producers that their partition does not know.
+	Resuming bool
 	// Keys, if set, is the cleanup.policy of a topic with reads and conditional appends by key.
 	Keys string
 	// Publishing adds ordered publishes through an exchange, length limits and dead-letter cycles.
@@ -239,6 +241,9 @@ func (p Plan) String() string {
 	if p.Upserts {
 		fmt.Fprintln(&b, "with upserts")
 	}
+	if p.Resuming {
+		fmt.Fprintln(&b, "with resuming producers")
+	}
 	if p.Growth {
 		fmt.Fprintln(&b, "with partition growth")
 	}
@@ -362,6 +367,7 @@ func Random(seed uint64) Plan {
 	p.Commits = seed%20 == 19 || seed%40 == 20
 	p.Streams = seed%17 == 16
 	p.Growth = seed%17 == 13
+	p.Resuming = seed%17 == 12
 	p.Keys = map[uint64]string{17: "delete", 18: "compact"}[seed%19]
 	p.Publishing = seed%7 == 5
 	p.Iceberg, p.Upserts = seed%43 == 42, seed%86 == 85

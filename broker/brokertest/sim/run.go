@@ -95,6 +95,7 @@ type run struct {
 	newcomers newcomers
 	streams   streamWork
 	growth    growthWork
+	resuming  resumingWork
 	keys      keyWork
 	iceberg   icebergWork
 
@@ -171,6 +172,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"offsets topic", r.startOffsetsTopic},
 		{"streams", r.startStreams},
 		{"growth", r.startGrowth},
+		{"resuming producers", r.startResuming},
 		{"keys", r.startKeys},
 		{"streams group", r.startStreamsGroup},
 		{"Iceberg table", r.startIceberg},
@@ -206,6 +208,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"end of the offsets topic", r.endOffsetsTopic},
 		{"end of streams", r.endStreams},
 		{"end of growth", r.endGrowth},
+		{"end of resuming producers", r.endResuming},
 		{"end of keys", r.endKeys},
 		{"end of the streams group", r.endStreamsGroup},
 		{"end of the Iceberg table", r.endIceberg},
@@ -233,7 +236,7 @@ func (r *run) tune(cfg *broker.Config) {
 	if r.backups != nil {
 		cfg.Seams.ObjectStore = r.backups.store
 	}
-	if r.plan.Mirrors || r.plan.Promotions {
+	if r.plan.Mirrors || r.plan.Promotions || r.plan.Resuming {
 		r.connectMirrors(r.node(cfg.ID), cfg)
 	}
 	if r.plan.Growth || r.plan.Balance {

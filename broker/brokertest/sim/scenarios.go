@@ -271,6 +271,7 @@ var scenarios = []Plan{
 	seeded(1, withShapes(DrawnShapes, replicaFaults("shapes"))),
 	// Purges are repeated to leaders that know them only from the log or from a checkpoint.
 	seeded(1, withSubscriptions(replicaFaults("subscriptions"))),
+	seeded(1, withResuming(replicaFaults("resuming-producers"))),
 	seeded(1, withTenants(replicaFaults("tenants"))),
 	seeded(1, withBacklogs(replicaFaults("deleted-topics"))),
 	seeded(1, withRetries(onQueue("queue-retries", working.Plain, 30*milli))),
