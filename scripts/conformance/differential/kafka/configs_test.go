@@ -65,7 +65,8 @@ func (s *session) alterConfigs() []string {
 	var r kmsg.IncrementalAlterConfigsRequestResource
 	r.ResourceType, r.ResourceName = s.resource()
 	for _, setting := range s.stepSettings() {
-		c := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: setting[0], Value: nullable(setting[1])}
+		value := strings.ReplaceAll(setting[1], namespaceMark, s.prefix)
+		c := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: setting[0], Value: nullable(value)}
 		if operation, name, ok := strings.Cut(c.Name, ":"); ok {
 			c.Op, c.Name = operations[operation], name
 		}

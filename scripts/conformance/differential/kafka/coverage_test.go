@@ -40,6 +40,7 @@ func TestSeedsCoverFeatures(t *testing.T) {
 		{"acquire .*accept:"}, {"ack .*release:", "acquire "}, {"ack .*reject:"}, {"ack .*renew:"},
 		{`subscribe .*\|`}, {`subscribe .*\\Q`}, {`subscribe .*\\p`}, {"transactions regex="},
 		{"grant ", "revoke ", "acls "}, {"quota ", "quotas "}, {"alter topic"}, {"replace topic"}, {"alter group"},
+		{"scram ", "users"}, {"ack .*reject:", "dead-letters "}, {"alter .*copy.record", "dead-letters "},
 	} {
 		covered(steps...)
 	}

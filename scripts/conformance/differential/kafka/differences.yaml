@@ -37,7 +37,7 @@
   page: kafka.md
   subject: Leader epoch
   real: It begins at 0.
-  flotilla: It begins higher.
+  flotilla: It begins higher. In a request or a committed offset, 0 counts as no epoch.
   reason: It is the Raft term.
 
 - id: segment-bytes
@@ -152,20 +152,14 @@
 
 - id: unknown-producer
   page: kafka.md
-  subject: An unknown producer's batch behind a refused one, or the first that a Java client sends above sequence number 0
-  real: It is stored, and an earlier batch can no longer follow.
-  flotilla: It gets `NOT_ENOUGH_REPLICAS`, and is stored when the client sends it again.
-  reason: A retry of an earlier batch keeps its place in the order.
+  subject: The partition does not know an idempotent producer, and a batch may have overtaken an earlier one
+  real: The batch is stored. The earlier one then fails, or is stored out of order.
+  flotilla: >-
+    The batch gets `NOT_ENOUGH_REPLICAS`, and the client's retry stores both in order. This happens behind a refused
+    batch, and once when a Java producer continues on a partition that has forgotten it.
+  reason: Records keep the order in which they were sent.
   untested: It needs a client that retries. The conformance suite has those.
   clients: TestProducersAfterRecreation, TestProducersAfterExpiry, TestProducersAfterOversizedFirstBatch
-
-- id: unknown-transactional-producer
-  page: kafka.md
-  subject: An unknown producer's transaction that begins above sequence number 0, from Produce version 12 on
-  real: It gets `OUT_OF_ORDER_SEQUENCE_NUMBER`.
-  flotilla: It gets `UNKNOWN_PRODUCER_ID`.
-  reason: The partition has lost the start of the transaction, and the client has made no mistake.
-  untested: It needs a partition that loses a producer in the middle of a transaction.
 
 - id: reserved-producer-ids
   page: kafka.md
@@ -218,6 +212,14 @@
   real: It counts from when the last member left.
   flotilla: It restarts when offsets are reset.
   reason: A fresh reset must not expire.
+  untested: Kafka checks retention only every ten minutes.
+
+- id: commit-retention
+  page: kafka.md
+  subject: The retention time of OffsetCommit 2-4
+  real: It replaces the brokers' retention for the committed offsets.
+  flotilla: It can only extend the retention, and does so for the whole group. Mirrors do not copy it.
+  reason: An upgrade must not make offsets expire earlier.
   untested: Kafka checks retention only every ten minutes.
 
 - id: unknown-group
@@ -362,13 +364,13 @@
 
 - id: stale-end
   page: kafka.md
-  subject: EndTxn before version 5, when the coordinator has moved during the transaction
+  subject: EndTxn before version 5, on a connection that the client may have given up
   real: It is accepted on any connection.
   flotilla: >-
-    The broker closes a connection that is older than the move, or than the one that the transaction used. librdkafka,
-    sarama, kafka-python and aiokafka retry. In kafkajs, `commit()` fails and the transaction stays open.
+    The broker closes a connection that is older than the transaction's, or than a move of the coordinator. The client
+    then retries. After a move, a client without a software name, such as kafkajs, instead commits one second later.
   reason: A delayed request on such a connection could end the next transaction.
-  clients: TestCommitOnStaleConnection
+  clients: TestCommitOnStaleConnection, TestCommitAfterCoordinatorMove
 
 - id: empty-partition
   page: kafka.md
@@ -520,3 +522,24 @@
   real: The partition gets `UNKNOWN_TOPIC_ID`. With an authorizer, the whole request gets `UNKNOWN_SERVER_ERROR`.
   flotilla: The partition always gets `UNKNOWN_TOPIC_ID`.
   reason: The ID is resolved before the ACLs are checked.
+
+- id: empty-values
+  page: kafka.md
+  subject: An empty or zero value where null is meant, as in an instance ID or the assignment of new partitions
+  real: Some requests refuse it, or take it for a name.
+  flotilla: It counts as absent.
+  reason: Such a value has no other use, and released versions accept it.
+
+- id: two-credentials
+  page: kafka.md
+  subject: Changing both SCRAM mechanisms of a user in one request
+  real: It gets `DUPLICATE_RESOURCE`.
+  flotilla: Both change together.
+  reason: The old password is then valid for neither.
+
+- id: dead-letter-headers
+  page: kafka.md
+  subject: The headers of a share group's dead letter
+  real: "`__dlq.errors.message` is a sentence. A copy lacks the record's own headers."
+  flotilla: It is the reason that queues use, such as `rejected`. A copy keeps the headers.
+  reason: A record that is sent back needs its headers, and Flotilla's tools show the same reasons for all protocols.

@@ -43,6 +43,7 @@ func startKafka(t *testing.T) *harness.Server {
 		"share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1",
 		"share.coordinator.state.topic.num.partitions=1",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
+		"errors.deadletterqueue.topic.name.prefix=",
 		// Without these delays, the answers do not depend on the time between two steps.
 		"group.initial.rebalance.delay.ms=0",
 		"transaction.abort.timed.out.transaction.cleanup.interval.ms=200",

@@ -15,6 +15,7 @@ var explanations = []struct{ id, verbs, kafka, flotilla string }{
 	{"unknown-group", "commit txn-commit", "GROUP_ID_NOT_FOUND", "ILLEGAL_GENERATION"},
 	{"unknown-group", "beat", "GROUP_ID_NOT_FOUND", "UNKNOWN_MEMBER_ID"},
 	{"several-faults", "produce", "UNKNOWN_TOPIC_OR_PARTITION", "UNSUPPORTED_COMPRESSION_TYPE"},
+	{"several-faults", "scram", "RESOURCE_NOT_FOUND", "DUPLICATE_RESOURCE"},
 }
 
 func explain(d harness.Difference) string {

@@ -21,7 +21,7 @@ func generate(random *rand.Rand) harness.Scenario {
 	g := &generator{Rand: random}
 	g.bindNames()
 	next := harness.Pick(random, g.settings, g.logs, g.logs, g.classicGroups, g.consumerGroups, g.transactions,
-		g.transactions, g.shareGroups, g.streamsGroups, g.migration, g.patterns, g.access)()
+		g.transactions, g.shareGroups, g.streamsGroups, g.migration, g.patterns, g.access, g.credentials)()
 	for length := 15 + g.IntN(26); len(g.steps) < length; {
 		next()
 	}
@@ -153,6 +153,7 @@ func (g *generator) settings() (next func()) {
 			g.add("alter", "group", "g", g.groupSetting(), g.maybe(2, g.groupSetting()), validate)
 		case 10:
 			g.add(g.pick("metadata", "partitions"), "t", "u")
+			g.add("metadata", "t", "u", "id=true", g.maybe(2, "Topic="))
 		default:
 			g.add("produce", "t", "k:a", g.maybe(2, "k:b@t9"))
 		}
@@ -415,6 +416,12 @@ func (g *generator) shareGroups() (next func()) {
 	limit := harness.Pick(g.Rand, 2, 10) // see share-redelivery
 	g.add("alter", "group", "g", "share.auto.offset.reset="+g.pick("earliest", "by_duration:PT1H"),
 		fmt.Sprint("share.delivery.count.limit=", limit), "share.isolation.level=read_committed")
+	deadLetters := g.IntN(3) > 0
+	if deadLetters {
+		g.add("create", "d", "errors.deadletterqueue.group.enable=true")
+		g.add("alter", "group", "g", "errors.deadletterqueue.topic.name=~d",
+			g.maybe(2, "errors.deadletterqueue.copy.record.enable=true"))
+	}
 	g.add("produce", "t", "first")
 	g.add("share-beat", "g", "a", "t")
 	g.add("share-beat", "g", "b", "t")
@@ -439,6 +446,9 @@ func (g *generator) shareGroups() (next func()) {
 				records[held].holder = ""
 			} else if verb != "renew" {
 				records[held].holder = "settled"
+			}
+			if deadLetters && records[held].holder == "settled" {
+				g.add("dead-letters", "d")
 			}
 		case choice < 8 && available:
 			g.add("acquire", "g", name, "t", g.pick("ShareAcquireMode=1", "Version=1"))

@@ -40,11 +40,13 @@ var verbs = map[string]func(*session) []string{
 	"share-beat": (*session).shareHeartbeat, "acquire": (*session).shareFetch, "ack": (*session).shareAcknowledge,
 	"describe-share": (*session).describeShare, "share-offsets": (*session).shareOffsets,
 	"share-seek": (*session).alterShareOffsets, "share-forget": (*session).deleteShareOffsets,
+	"dead-letters": (*session).deadLetters,
 
 	"streams-beat": (*session).streamsHeartbeat, "describe-streams": (*session).describeStreams,
 
 	"grant": (*session).createACL, "acls": (*session).describeACLs, "revoke": (*session).deleteACLs,
 	"quota": (*session).alterQuota, "quotas": (*session).describeQuotas,
+	"scram": (*session).alterCredentials, "users": (*session).describeCredentials,
 
 	"pipeline": (*session).pipeline, "disconnect": (*session).dropShareSession,
 
@@ -142,7 +144,7 @@ func (s *session) bindNames() []string {
 	return nil
 }
 
-// namespaceMark stands for the namespace in the option regex.
+// namespaceMark stands for the namespace in the option regex, and in the values of alter.
 const namespaceMark = "~"
 
 // regex returns the option regex, or nil.
@@ -242,6 +244,8 @@ func assign(v reflect.Value, text string) {
 	default:
 		if v.CanInt() && text != "null" {
 			v.SetInt(number[int64](text))
+		} else if v.Kind() == reflect.Slice && text == "" {
+			v.Set(reflect.MakeSlice(v.Type(), 0, 0))
 		} else {
 			v.SetZero()
 		}
