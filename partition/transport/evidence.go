@@ -264,16 +264,12 @@ func (t *Transport) listen(now time.Duration) {
 		}
 	}
 	for _, c := range t.conns("") {
-		if c.dialled {
-			if c.purpose == purposeControl {
-				c.ping(now)
-			}
-			continue
-		}
 		switch silent := now-t.lastHeard(c) > t.cfg.SilentAfter; {
+		case c.dialled && c.purpose == purposeControl:
+			c.ping(now)
 		case !silent:
 		case c.purpose != purposeControl:
-			if c.purpose.live() && !c.silent.Load() {
+			if !c.dialled && c.purpose.live() && !c.silent.Load() {
 				c.silent.Store(t.distrust(c.peer))
 			}
 			if !t.hasControl(c.peer) {
