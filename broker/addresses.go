@@ -8,6 +8,8 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/console"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/kafka"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // listen takes the ports; nobody is accepted yet.
@@ -17,11 +19,15 @@ func (b *Broker) listen(ctx context.Context) error {
 		return err
 	}
 	for _, l := range b.cfg.listeners() {
+		suspendable := l.protocol == kafka.Protocol && l.socket == nil
 		if l.socket, err = b.listenOn(l.socket, l.addr); err != nil && l.optional {
 			b.log.Warn(l.protocol.Title+" are not served: choose another --"+l.protocol.AddrOption(), "error", err)
 			continue
 		} else if err != nil {
 			return fmt.Errorf("listening for %s clients, listener %s: %w", l.protocol.Title, l.name, err)
+		}
+		if suspendable {
+			l.socket = server.NewSuspendable(l.socket, func(addr string) (net.Listener, error) { return b.listenOn(nil, addr) })
 		}
 		l.advertised = advertised(l.advertised, b.cfg.AdvertiseHost, l.socket.Addr())
 		b.listeners = append(b.listeners, l)
@@ -40,6 +46,9 @@ func (b *Broker) listen(ctx context.Context) error {
 func (b *Broker) listenOn(given net.Listener, addr string) (net.Listener, error) {
 	if given != nil {
 		return given, nil
+	}
+	if b.cfg.Seams.Listen != nil {
+		return b.cfg.Seams.Listen(addr)
 	}
 	l, err := net.Listen("tcp", cmp.Or(b.resolved[addr], addr))
 	if err != nil {

@@ -313,6 +313,8 @@ type Seams struct {
 	GRPCListener, PeerListener net.Listener
 	// KafkaListener is used instead of listening on KafkaAddr.
 	KafkaListener net.Listener
+	// Listen opens the other listeners for clients; nil: net.Listen.
+	Listen func(addr string) (net.Listener, error)
 	// MirrorDial connects to the sources of mirrors instead of TCP.
 	MirrorDial func(ctx context.Context, network, address string) (net.Conn, error)
 	// DialPeer connects to other brokers; nil: net.Dialer.

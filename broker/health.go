@@ -117,6 +117,11 @@ func (b *Broker) divertClients(own *health.Report) {
 		refusal = api.Errorf(api.CodeLeaderNotAvailable, "broker %d is set aside: use another broker, and see "+
 			"'flotilla cluster status' for the cause", b.cfg.ID)
 	}
+	for _, l := range b.listeners {
+		if socket, ok := l.socket.(*server.Suspendable); ok {
+			socket.Suspend(own.Closed)
+		}
+	}
 	for protocol, front := range b.fronts {
 		if protocol.Audience == server.AnyBroker || protocol.Audience == server.Leaders && own.Closed {
 			front.Divert(refusal, own.Unavailable)
