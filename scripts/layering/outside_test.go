@@ -10,7 +10,7 @@ import (
 // listener with, and to read the sources of mirrors.
 var outside = map[string][]string{
 	"github.com/twmb/franz-go/pkg/kgo": {"cmd/flotilla/internal/benchcmd", "cmd/flotilla/internal/kafkacheck",
-		"scripts/verify/kubernetes",
+		"scripts/verify/kubernetes", "broker/brokertest/sim",
 		"scripts/verify/streams", "scripts/bench/counts", "broker/internal/mirror/source"},
 }
 

@@ -380,9 +380,14 @@ func (c *Cluster) Client(ip string, only ...*Node) (*client.Client, error) {
 	for _, n := range only {
 		seeds = append(seeds, n.addr(7070))
 	}
+	return client.New(seeds, c.dialFrom(ip), client.WithRequestTimeout(10*time.Second),
+		client.WithMetadataMaxAge(5*time.Second))
+}
+
+// dialFrom makes a client connect from a host of the simulated network.
+func (c *Cluster) dialFrom(ip string) client.Option {
 	dial := grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
 		return c.Net.Dial(ctx, ip, strings.TrimPrefix(addr, "passthrough:///"))
 	})
-	return client.New(seeds, client.WithDialOptions(dial, grpc.WithNoProxy()), client.WithRequestTimeout(10*time.Second),
-		client.WithMetadataMaxAge(5*time.Second))
+	return client.WithDialOptions(dial, grpc.WithNoProxy())
 }

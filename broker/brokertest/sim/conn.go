@@ -29,8 +29,9 @@ type Conn struct {
 
 // half carries bytes in one direction.
 type half struct {
-	n    *Network
-	link link
+	n      *Network
+	link   link
+	opened link // from the host that has opened the connection
 
 	mu        sync.Mutex
 	chunks    []chunk
@@ -54,7 +55,8 @@ type chunk struct {
 
 // pair makes a connection. The caller has n.mu.
 func (n *Network) pair(a, b addr) (near, far *Conn) {
-	there, back := &half{n: n, link: link{a.ip, b.ip}}, &half{n: n, link: link{b.ip, a.ip}}
+	opened := link{a.ip, b.ip}
+	there, back := &half{n: n, link: opened, opened: opened}, &half{n: n, link: link{b.ip, a.ip}, opened: opened}
 	near = &Conn{n: n, local: a, remote: b, in: back, out: there}
 	far = &Conn{n: n, local: b, remote: a, in: there, out: back}
 	near.peer, far.peer = far, near
@@ -118,7 +120,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 		// The network's lock comes before the half's, so the state of the link is read first. If the link changes
 		// before h waits, the version differs. If it changes later, the change wakes h.
 		version := c.n.version.Load()
-		cut := c.n.isCut(h.link)
+		cut := c.n.isCut(h)
 		h.mu.Lock()
 		n, done, err := h.read(b, c.remote, cut)
 		if !done && c.n.version.Load() == version {
@@ -180,7 +182,7 @@ func (h *half) take(b []byte) int {
 func (c *Conn) Write(b []byte) (int, error) {
 	c.n.mu.Lock()
 	latency := c.n.latency(c.out.link)
-	reached := !c.n.host(c.remote.ip).off && !c.n.links[c.out.link].cut && !c.n.links[c.in.link].cut
+	reached := !c.n.host(c.remote.ip).off && !c.n.cuts(c.out) && !c.n.cuts(c.in)
 	c.n.mu.Unlock()
 	if len(b) == 0 {
 		return 0, nil
@@ -206,7 +208,7 @@ func (h *half) write(b []byte, latency time.Duration, to addr, reached bool) (br
 		case h.finished:
 			return false, net.ErrClosed
 		case h.err != nil || h.closed || h.lost && reached:
-			return true, &net.OpError{Op: "write", Net: "tcp", Addr: to, Err: syscall.EPIPE}
+			return true, &net.OpError{Op: "write", Net: "tcp", Addr: to, Err: os.NewSyscallError("write", syscall.EPIPE)}
 		case expired(h.writeBy):
 			return false, os.ErrDeadlineExceeded
 		}
@@ -258,7 +260,7 @@ func (h *half) reset(after time.Duration) {
 		return
 	}
 	if h.err == nil {
-		h.err = syscall.ECONNRESET
+		h.err = os.NewSyscallError("read", syscall.ECONNRESET)
 	}
 	h.wakeLocked()
 }
@@ -275,7 +277,7 @@ func (c *Conn) vanish(reset bool) {
 	c.out.wakeLocked()
 	c.out.mu.Unlock()
 	// Over a cut link the reset is lost. A later write from the other end gets another one.
-	if reset && !c.n.isCut(c.out.link) {
+	if reset && !c.n.isCut(c.out) {
 		c.out.reset(time.Millisecond)
 		c.in.reset(time.Millisecond)
 	}
@@ -314,8 +316,8 @@ func (c *Conn) Close() error {
 // LocalAddr implements net.Conn.
 func (c *Conn) LocalAddr() net.Addr { return c.local }
 
-// RemoteAddr implements net.Conn.
-func (c *Conn) RemoteAddr() net.Addr { return c.remote }
+// RemoteAddr implements net.Conn. It returns a pointer, as TCP does: a server tells connections apart by its identity.
+func (c *Conn) RemoteAddr() net.Addr { return &c.remote }
 
 // SetDeadline implements net.Conn.
 func (c *Conn) SetDeadline(t time.Time) error {

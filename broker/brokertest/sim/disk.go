@@ -19,6 +19,9 @@ import (
 // dataDir is where every broker keeps its data, each on a disk of its own.
 const dataDir = "/data"
 
+// probeFile is what a broker syncs to measure an idle disk.
+const probeFile = dataDir + "/probe.tmp"
+
 // Disk is what a broker's machine has stored. It outlives the broker's processes. Each process uses the disk through a
 // life, which fails all calls once the process has ended.
 type Disk struct {
@@ -32,6 +35,10 @@ type Disk struct {
 	full   bool
 	meta   metadataData
 	rotten bool // the vote store or the metadata's files were damaged
+	// hanging is closed when syncs complete again. It is nil while they do.
+	hanging chan struct{}
+	// failing says that the metadata group's stores return I/O errors, as the files do by the rules in faults.
+	failing bool
 	// quarantines has the replicas that were given up as damaged, on any broker: the reason by server ID. They are
 	// taken from the commands of the metadata group that this disk stores.
 	quarantines map[string]string
@@ -73,6 +80,33 @@ func (d *Disk) Stall(until time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.stall = until
+}
+
+// hang keeps all syncs from completing until resume is called.
+func (d *Disk) hang() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.hanging = make(chan struct{})
+}
+
+func (d *Disk) resume() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.hanging != nil {
+		close(d.hanging)
+		d.hanging = nil
+	}
+}
+
+// setFailing makes these operations, and no others, return an I/O error on every file.
+func (d *Disk) setFailing(ops ...vfs.Op) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.failing = len(ops) > 0
+	d.faults.Clear()
+	for _, op := range ops {
+		d.faults.Add(vfs.Rule{Op: op, Err: syscall.EIO})
+	}
 }
 
 // Heal ends what makes the disk slow, full or faulty. What is damaged stays damaged.
@@ -132,6 +166,15 @@ func (l *life) check(op, name string) error {
 // wait lets a sync take its time. If the life ends meanwhile, the sync fails, and what was to be synced is lost.
 func (l *life) wait() error {
 	time.Sleep(l.delay())
+	l.mu.Lock()
+	hanging := l.hanging
+	l.mu.Unlock()
+	if hanging != nil {
+		select {
+		case <-hanging:
+		case <-l.dead:
+		}
+	}
 	return l.check("sync", "")
 }
 
@@ -261,7 +304,8 @@ func (f *lifeFile) Datasync() error { return f.sync(f.File.Datasync) }
 func (f *lifeFile) Sync() error { return f.sync(f.File.Sync) }
 
 func (f *lifeFile) sync(do func() error) error {
-	if f.fs.slow || f.name == votesFile || f.name == journalFile {
+	name := strings.TrimSuffix(f.name, ".new") // a new journal or vote store stays open under its temporary name
+	if f.fs.slow || name == votesFile || name == journalFile || name == probeFile {
 		if err := f.fs.l.wait(); err != nil {
 			return err
 		}

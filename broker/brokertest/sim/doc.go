@@ -10,6 +10,8 @@
 //	transactions.go, queues.go    what clients do with transactions and with a queue
 //	plan.go, faults.go, rot.go    schedules of faults, and how each is brought about
 //	operatorplan.go, operator.go  schedules of an operator's steps, and how each is taken
+//	sick*.go, linkgraph.go        lasting faults of disks and links, and what the cluster has to do about them
+//	progress*.go                  clients that measure their waits during such a fault
 //	scenarios.go                  schedules with a name
 //	run.go                        one schedule from the first start to the verdict
 package sim

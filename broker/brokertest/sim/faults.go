@@ -96,7 +96,7 @@ var damages = map[string]bool{"flip": true, "flip-down": true, "flip-version": t
 
 // harms are further faults after which a broker may give up replicas as damaged.
 var harms = map[string]bool{"fail-sync": true, "read-error": true, "wipe": true, "replace": true, "rot-votes": true,
-	"rot-metadata": true}
+	"rot-metadata": true, "sync-errors": true, "write-errors": true}
 
 // victim returns the machine that a step strikes; nil if there is none at the moment.
 func (r *run) victim(s Step) *Node {

@@ -21,6 +21,9 @@ type linkState struct {
 	delay time.Duration // on top of the network's own
 	loss  float64       // share of packets that vanish; streams see it as delay
 	twice float64       // share of packets that arrive twice
+	// blocked is a firewall's rule. It drops packets, and cuts the connections that the link's first host has opened, in
+	// both directions. The connections that the other host opens work.
+	blocked bool
 }
 
 // Network is a network in memory between hosts that are named by IP addresses. Streams have a latency, links that can
@@ -124,11 +127,14 @@ func (n *Network) latency(l link) time.Duration {
 	return d
 }
 
-func (n *Network) isCut(l link) bool {
+func (n *Network) isCut(h *half) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.links[l].cut
+	return n.cuts(h)
 }
+
+// cuts reports whether nothing arrives in one direction of a connection. The caller has mu.
+func (n *Network) cuts(h *half) bool { return n.links[h.link].cut || n.links[h.opened].blocked }
 
 // Crash takes a host's ends of all connections away. With power, the host has lost its power, and the other ends are
 // told nothing. Otherwise only the process was killed, and the other ends are reset.
@@ -282,11 +288,12 @@ func (n *Network) connect(from string, a addr) (net.Conn, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	h := n.host(a.ip)
-	if h.off || n.links[link{from, a.ip}].cut || n.links[link{a.ip, from}].cut {
+	there, back := n.links[link{from, a.ip}], n.links[link{a.ip, from}]
+	if h.off || there.cut || there.blocked || back.cut {
 		return nil, nil
 	}
 	l := h.listeners[a.port]
-	refused := &net.OpError{Op: "dial", Net: "tcp", Addr: a, Err: syscall.ECONNREFUSED}
+	refused := &net.OpError{Op: "dial", Net: "tcp", Addr: a, Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
 	if l == nil {
 		return nil, refused
 	}

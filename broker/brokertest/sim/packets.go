@@ -68,6 +68,9 @@ func (p *Port) WriteTo(b []byte, to string) (time.Time, error) {
 	defer p.n.mu.Unlock()
 	l := link{p.at.ip, a.ip}
 	s := p.n.links[l]
+	if s.blocked {
+		return time.Now(), nil
+	}
 	copies := 1
 	if p.n.rng.Float64() < s.twice {
 		copies = 2

@@ -26,6 +26,8 @@ type Plan struct {
 	// Operated: the steps are an operator's, and faults between them. They come one after the other, without a time of
 	// their own and without a window.
 	Operated bool
+	// Sick: the steps are lasting faults, one after the other, during which clients must make progress. See sick.go.
+	Sick bool
 	// Absent are the clients that do nothing in this run. Fewer clients cost less. They also uncover bugs that the work
 	// of the absent ones would hide.
 	Absent Work
@@ -271,7 +273,7 @@ func (p Plan) String() string {
 	if p.RoughStart {
 		fmt.Fprintln(&b, "killed during the first start")
 	}
-	if p.Operated {
+	if p.Operated || p.Sick {
 		fmt.Fprintln(&b, "one step after the other:")
 	}
 	for _, s := range p.Steps {
@@ -346,7 +348,11 @@ var kinds = []kind{
 // One in ten has routing, one in eleven has schemas, one in 13 has MQTT, and one in seven has publishing.
 // One in 17 has Pulsar subscriptions, and one in 17 has a stream. One in 17 has partition growth.
 // One in 17 has Pulsar transactions. One in 43 has an Iceberg table, half of them with upserts.
+// One in 47 has lasting faults instead of all that, and takes several times as long as the others.
 func Random(seed uint64) Plan {
+	if seed%47 == 46 {
+		return randomSickPlan(seed)
+	}
 	p := random(seed)
 	p.Copies, p.Jobs, p.Table = seed%3 == 0, seed%3 == 1, seed%3 == 2
 	p.Extra = map[uint64]working.Extra{4: working.Duplicates, 7: working.Purges}[seed%9]

@@ -66,6 +66,8 @@ type Result struct {
 	Echoes    int      // connections that came twice
 	// Checked counts what the workloads with a model of their own have verified, by kind.
 	Checked map[string]int
+	// Waits are the longest waits of clients in a plan with Sick, by fault and kind of client.
+	Waits map[string]time.Duration
 }
 
 // run is one run of a plan.
@@ -118,8 +120,9 @@ type run struct {
 	mu       sync.Mutex
 	timeline []string
 	problems []string
-	checks   map[string]int        // Result.Checked
-	harmed   map[api.BrokerID]bool // brokers whose stored data a fault may have damaged
+	checks   map[string]int           // Result.Checked
+	waits    map[string]time.Duration // Result.Waits
+	harmed   map[api.BrokerID]bool    // brokers whose stored data a fault may have damaged
 }
 
 // Run carries out a plan. It must be called in a bubble of synctest, whose goroutines have all ended when it returns,
@@ -128,7 +131,7 @@ func Run(p Plan, log hclog.Logger) Result {
 	stall.Begin(p.Seed)
 	rng := rand.New(rand.NewPCG(p.Seed, 1))
 	r := &run{plan: p, c: NewCluster(fork(rng), p.Founders, p.Founders+1, log), rec: history.NewRecorder(),
-		harmed: map[api.BrokerID]bool{}, checks: map[string]int{}}
+		harmed: map[api.BrokerID]bool{}, checks: map[string]int{}, waits: map[string]time.Duration{}}
 	r.c.Late, r.c.StartWithin = r.problem, p.startWithin()
 	r.faulting, r.heal = context.WithCancel(context.Background())
 	defer r.heal()
@@ -255,6 +258,9 @@ func (r *run) tune(cfg *broker.Config) {
 		cfg.Seams.ObjectStore = r.tiers.store
 		cfg.Seams.TableOrphanAge, cfg.Seams.TableMaintainEvery = r.plan.OrphanAge, second
 	}
+	if r.plan.Sick {
+		r.serveProtocols(r.node(cfg.ID), cfg)
+	}
 	if r.plan.Pressure {
 		limitMemory(cfg)
 	}
@@ -365,6 +371,9 @@ func (r *run) strike(rng *rand.Rand) error {
 	}
 	if r.plan.Operated {
 		return r.operate(rng)
+	}
+	if r.plan.Sick {
+		return r.sicken(rng)
 	}
 	began := time.Now()
 	var wg sync.WaitGroup
@@ -852,7 +861,7 @@ func (r *run) result() Result {
 	h := r.rec.History()
 	out := Result{
 		Name: r.plan.Name, Seed: r.plan.Seed, Faults: len(h.Faults), Trouble: maps.Clone(r.work.trouble),
-		Timeline: slices.Clone(r.timeline), Stalls: stall.Report(), Checked: maps.Clone(r.checks),
+		Timeline: slices.Clone(r.timeline), Stalls: stall.Report(), Checked: maps.Clone(r.checks), Waits: maps.Clone(r.waits),
 		VirtualMs: r.rec.Now().Milliseconds(), Problems: slices.Clone(r.problems), Echoes: r.c.Net.echoes,
 	}
 	if len(out.Problems) > 0 {
@@ -862,6 +871,9 @@ func (r *run) result() Result {
 		return out
 	}
 	opts := checker.Options{MinAcks: minAcks, MinDuring: minDuring, StableWithin: stableWithin}
+	if r.plan.Sick { // the load is light, and stands still during a fault that leaves no majority
+		opts.MinAcks, opts.MinDuring = minAcks/10, 1
+	}
 	if r.plan.Copies {
 		opts.MinCommitted = minCommitted
 	}

@@ -43,10 +43,15 @@ const fixedSeeds = 40
 
 // planOf is a named plan, or the random one of a seed.
 func planOf(name string, seed uint64) (Plan, error) {
-	if name == "" {
+	switch name {
+	case "":
 		return Random(seed), nil
+	case "sick":
+		return randomSickPlan(seed), nil
+	case "links":
+		return linksPlan(seed), nil
 	}
-	for _, s := range append(scenarios, lazy, careless) {
+	for _, s := range slices.Concat(scenarios, sickScenarios, []Plan{lazy, careless}) {
 		if s.Name == name {
 			s.Seed = seed
 			return s, nil
@@ -61,6 +66,10 @@ func planOf(name string, seed uint64) (Plan, error) {
 func TestSchedules(t *testing.T) {
 	s := newSuite(t)
 	switch {
+	case *simScenario == "links" && *simSeed == 0:
+		s.all(*simRuns*2*len(linkCombinations()), func(i int) (string, uint64) { return "links", uint64(i) + 1 })
+	case *simScenario == "sick" && *simSeed == 0:
+		s.until(time.Now().Add(*simTime), *simMost, uint64(time.Now().UnixNano())%1e12)
 	case *simScenario != "":
 		s.repeat(*simScenario, max(*simSeed, 1))
 	case *simSeed != 0:
@@ -114,7 +123,7 @@ func (s *suite) until(end time.Time, most int, first uint64) {
 		if time.Now().After(end) {
 			return "", 0
 		}
-		return "", first + uint64(i)
+		return *simScenario, first + uint64(i)
 	})
 }
 
@@ -266,7 +275,7 @@ func again(r Result) string {
 		command += " STALLS=1"
 	}
 	if r.Name != "" {
-		return command + " SIM=" + r.Name
+		command += " SIM=" + r.Name
 	}
 	return fmt.Sprintf("%s SEED=%d", command, r.Seed)
 }
@@ -301,8 +310,11 @@ func (s *suite) keep(r Result, log []byte) string {
 func (s *suite) report() {
 	var valid, invalid, failed, acked, during, reads, commits, faults, echoes, committed, aborted, settled int
 	var virtual time.Duration
-	checked := map[string]int{}
+	checked, waits := map[string]int{}, map[string]time.Duration{}
 	for _, r := range s.results {
+		for who, wait := range r.Waits {
+			waits[who] = max(waits[who], wait)
+		}
 		for what, n := range r.Checked {
 			checked[what] += n
 		}
@@ -331,6 +343,9 @@ func (s *suite) report() {
 	s.t.Logf("%d transactions committed, %d aborted; %d messages of queues accepted", committed, aborted, settled)
 	for _, what := range slices.Sorted(maps.Keys(checked)) {
 		s.t.Logf("checked %d %s", checked[what], what)
+	}
+	for _, who := range slices.Sorted(maps.Keys(waits)) {
+		s.t.Logf("longest wait with %s: %.1f s", who, waits[who].Seconds())
 	}
 	var told []string
 	for _, k := range slices.Sorted(maps.Keys(s.trouble)) {

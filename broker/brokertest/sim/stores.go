@@ -35,6 +35,9 @@ func (l *life) store(file string, change func()) error {
 	if l.full {
 		return &fs.PathError{Op: "write", Path: file, Err: syscall.ENOSPC}
 	}
+	if l.failing {
+		return &fs.PathError{Op: "write", Path: file, Err: syscall.EIO}
+	}
 	change()
 	return nil
 }

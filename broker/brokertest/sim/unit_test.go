@@ -84,7 +84,7 @@ func TestSeedDecidesThePlan(t *testing.T) {
 		}
 		damaged := map[string]bool{}
 		for _, s := range p.Steps {
-			if faults[s.Fault] == nil {
+			if faults[s.Fault] == nil && sicknesses[s.Fault] == nil {
 				t.Errorf("seed %d: there is no fault %q", seed, s.Fault)
 			}
 			if damages[s.Fault] || s.Fault == "wipe" || s.Fault == "read-error" || strings.HasPrefix(s.Fault, "rot-") {

@@ -443,7 +443,7 @@ func (w *workload) probe(c *client.Client, positions map[client.TopicPartition]c
 
 // tail reads partitions as they grow.
 func (w *workload) tail() {
-	k, err := w.client.NewConsumer(client.WithMaxWait(200 * time.Millisecond))
+	k, err := w.client.NewConsumer(client.WithMaxWait(max(200*milli, 2*w.pace)))
 	if err != nil {
 		w.note("tail", err)
 		return

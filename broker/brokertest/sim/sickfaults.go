@@ -1,0 +1,107 @@
+package sim
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/flotilla-log/flotilla/raftlog/vfs"
+)
+
+// The longest waits of a client, and the time until a slow disk no longer matters.
+const (
+	sickBrokerLimit = 10 * second
+	failedLinkLimit = 15 * second
+	slowDiskLimit   = 30 * second
+)
+
+// sicknesses are the faults of plans with Sick. Step.What names the victim by its role, such as "b", or the links that
+// fail, such as "a>b b>a".
+var sicknesses = map[string]func(r *run, s Step, roles []*Node) sickness{
+	"hanging-disk":   hangingDisk,
+	"one-slow-disk":  oneSlowDisk,
+	"all-slow-disks": allSlowDisks,
+	"sync-errors":    failingDisk(vfs.OpSync, vfs.OpSyncDir),
+	"write-errors":   failingDisk(vfs.OpWrite, vfs.OpCreate, vfs.OpPreallocate),
+	"cut-links":      failedLinks(func(s *linkState, failed bool) { s.cut = failed }),
+	"blocked-links":  failedLinks(func(s *linkState, failed bool) { s.blocked = failed }),
+}
+
+func sickDisk(s Step, roles []*Node) sickness {
+	n := roles[s.What[0]-'a']
+	return sickness{victim: n, limit: sickBrokerLimit,
+		named: func(problems string) error { return mentions(problems, `disk of broker %d\b`, n.ID) }}
+}
+
+func hangingDisk(_ *run, s Step, roles []*Node) sickness {
+	k := sickDisk(s, roles)
+	k.begin, k.end = k.victim.Disk().hang, k.victim.Disk().resume
+	return k
+}
+
+// slowDown makes syncs take so many times as long as the plan says.
+func (r *run) slowDown(times int, nodes ...*Node) {
+	for _, n := range nodes {
+		n.Disk().SetSlow(times*r.plan.SyncMs[0], times*r.plan.SyncMs[1])
+	}
+}
+
+func oneSlowDisk(r *run, s Step, roles []*Node) sickness {
+	k := sickDisk(s, roles)
+	k.begin, k.end = func() { r.slowDown(s.Amount, k.victim) }, func() { r.slowDown(1, k.victim) }
+	k.limit, k.normalAfter = slowDiskLimit, slowDiskLimit
+	return k
+}
+
+// allSlowDisks has a generous limit because a new client's round has many syncs, one after the other.
+func allSlowDisks(r *run, s Step, roles []*Node) sickness {
+	return sickness{victim: roles[0], limit: time.Minute, steady: true,
+		begin: func() { r.slowDown(s.Amount, roles...) }, end: func() { r.slowDown(1, roles...) }}
+}
+
+func failingDisk(ops ...vfs.Op) func(*run, Step, []*Node) sickness {
+	return func(_ *run, s Step, roles []*Node) sickness {
+		k := sickDisk(s, roles)
+		d := k.victim.Disk()
+		k.begin, k.end, k.fatal = func() { d.setFailing(ops...) }, func() { d.setFailing() }, true
+		k.named = func(problems string) error { return mentions(problems, `broker %d\b`, k.victim.ID) }
+		return k
+	}
+}
+
+func failedLinks(set func(s *linkState, failed bool)) func(*run, Step, []*Node) sickness {
+	return func(r *run, s Step, roles []*Node) sickness {
+		g := parseLinks(len(roles), s.What)
+		var links []link
+		for _, l := range g.failed {
+			from, to := roles[l[0]], roles[l[1]]
+			links = append(links, link{from.IP, to.IP})
+		}
+		return sickness{
+			victim: roles[g.failed[0][0]], limit: g.limit(),
+			begin: func() { r.change(links, func(s *linkState) { set(s, true) }) },
+			end:   func() { r.change(links, func(s *linkState) { set(s, false) }) },
+			named: func(problems string) error { return namesLinks(problems, g, roles) },
+		}
+	}
+}
+
+// namesLinks requires that the problems name each failed link, and no other. A broker without any working link may be
+// named in the place of its links, since the others cannot tell it from one that has failed.
+func namesLinks(problems string, g linkGraph, roles []*Node) (err error) {
+	isolated := func(i int) bool {
+		return g.isolated(i) && mentions(problems, `(?m)(^|failed )broker %d\b`, roles[i].ID) == nil
+	}
+	for i, a := range roles {
+		for j, b := range roles[:i] {
+			unnamed := mentions(problems, "brokers %d and %d cannot reach each other", min(a.ID, b.ID), max(a.ID, b.ID))
+			switch works := g.connected(1<<i | 1<<j); {
+			case works && unnamed == nil:
+				err = errors.Join(err, fmt.Errorf("the link between brokers %d and %d has not failed", a.ID, b.ID))
+			case !works && !isolated(i) && !isolated(j):
+				err = errors.Join(err, unnamed)
+			}
+		}
+	}
+	return err
+}
