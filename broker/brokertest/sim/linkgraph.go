@@ -86,9 +86,31 @@ func (g linkGraph) cutOff(broker int) bool {
 	return n == 2*(g.brokers-1)
 }
 
+// strandsPartition reports whether two brokers may be set aside that both cannot reach some third one. A partition on
+// these three has a majority, but no leader that all brokers in service reach. Requests are not relayed, so the clients
+// of the third broker wait.
+func (g linkGraph) strandsPartition() bool {
+	all, strands := uint(1)<<g.brokers-1, false
+	for x := range g.brokers {
+		if g.connected(all &^ (1 << x)) {
+			return false
+		}
+		for y := range x {
+			suffice := g.connected(all &^ (1<<x | 1<<y))
+			for z := range g.brokers {
+				strands = strands || suffice && !g.connected(1<<x|1<<z) && !g.connected(1<<y|1<<z)
+			}
+		}
+	}
+	return strands
+}
+
 // limit is the longest wait of a client. It is 0 if the metadata group, or a partition with three replicas, may lack a
-// connected majority.
+// connected majority, and where the brokers do not handle the fault: see strandsPartition.
 func (g linkGraph) limit() time.Duration {
+	if g.strandsPartition() {
+		return 0
+	}
 	all := uint(1)<<g.brokers - 1
 	for set := range all + 1 {
 		if (set == all || bits.OnesCount(set) == 3) && !g.hasMajority(set) {

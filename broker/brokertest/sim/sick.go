@@ -40,7 +40,7 @@ type sickness struct {
 	begin, end func()
 	// victim is the broker that new clients try first.
 	victim *Node
-	// limit is the longest wait of a client. It is 0 if no majority is left, so that only safety is checked.
+	// limit is the longest wait of a client. If it is 0, only safety and the return are checked.
 	limit time.Duration
 	// normalAfter, unless it is 0, is when latencies have to be as before the fault.
 	normalAfter time.Duration
@@ -119,7 +119,10 @@ func (e *episode) run(rng *rand.Rand) (err error) {
 	e.sickness = sicknesses[e.step.Fault](r, e.step, roles)
 	e.probers.beginRound()
 	time.Sleep(time.Duration(rng.Int64N(int64(12 * milli))))
-	e.began, e.epochs = time.Now(), r.epochs()
+	e.began = time.Now()
+	if r.plan.Founders == 3 && len(r.plan.Steps) == 1 { // otherwise the controller may still be balancing
+		e.epochs = r.epochs()
+	}
 	r.logf("broker %d is the controller; the brokers' logs have the time %s", roles[0].ID, e.began.Format("04:05.000"))
 	r.record(e.step, e.victim, func() {
 		e.begin()

@@ -59,6 +59,7 @@ func TestLimitOfFailedLinks(t *testing.T) {
 		{3, "a>b a>c b>a c>a", sickBrokerLimit},
 		{3, "a>b b>c c>a", 0},
 		{5, "a>b c>d", failedLinkLimit},
+		{5, "a>c a>d b>c b>e", 0},     // a and b are set aside, and neither reaches c
 		{5, "a>b b>c c>a", 0},         // a partition on these three has no majority
 		{5, "a>b b>c c>d d>e e>a", 0}, // the metadata group has none
 	} {
