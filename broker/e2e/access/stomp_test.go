@@ -37,6 +37,10 @@ var stompWays = ways{listener: "stomp", in: []path{
 		return subscribedTo("ADDRESS.>")(t)
 	}},
 	{name: "composite destination", kinds: anAMQPQueue | aTopic, open: subscribedTo("/temp-queue/t,ADDRESS")},
+	{name: "composite topic", kinds: aTopic, open: func(t *trial) func() {
+		t.grant(t.acl(api.OpRead, api.ResourceTopic, "amq.topic."+t.own))
+		return subscribedTo("/topic/OWN,ADDRESS")(t)
+	}},
 	{name: "SUBSCRIBE to its exchange", kinds: aTopic, open: subscribedTo("/exchange/amq.topic/KEY")},
 	{name: "durable subscription", kinds: aTopic, open: subscribedTo("ADDRESS|durable:true|x-queue-name:KEY")},
 	{name: "virtual topic", kinds: aTopic, open: subscribedTo("Consumer.own.KEY")},

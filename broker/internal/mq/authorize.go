@@ -45,10 +45,18 @@ func requireLater(p ops.Permissions, needs ...destination.Access) func() error {
 // calls that carry none.
 func unlessManaged(authorize func(ops.Guard) error) func(ops.Guard) error {
 	return func(g ops.Guard) error {
-		if p, checks := managedOf(g.Arg); p != nil {
-			return authorizeManaged(g, *p, checks)
+		p, checks := managedOf(g.Arg)
+		if p == nil {
+			return authorize(g)
 		}
-		return authorize(g)
+		if c, ok := g.Arg.(*Consume); ok {
+			for _, also := range c.AlsoManaged {
+				if err := authorizeManaged(g, also, checks); err != nil {
+					return err
+				}
+			}
+		}
+		return authorizeManaged(g, *p, checks)
 	}
 }
 

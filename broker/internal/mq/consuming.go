@@ -24,7 +24,9 @@ type Consume struct {
 	Stream *StreamOptions
 
 	Managed *Permission
-	Checks  Checks
+	// AlsoManaged are needed besides Managed, if several topics feed the queue.
+	AlsoManaged []Permission
+	Checks      Checks
 }
 
 // ConsumerInfo describes a consumer to its queue and to operators.

@@ -45,6 +45,7 @@ type Conn struct {
 	transactions  int
 	patterns      int // the wildcard queues of all consumers
 	selectorBytes int
+	moreTopics    int    // of all consumers; each counts towards consumersMax
 	serial        uint64 // numbers messages and consumers
 	closed        bool
 

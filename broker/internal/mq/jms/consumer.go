@@ -29,6 +29,8 @@ type Consumer struct {
 	parent  *union // set in a member
 	matched bool   // a wildcard has led to this member
 	allowed atomic.Int64
+	// moreTopics are bound to the queue of a member, besides its Destination.
+	moreTopics []Destination
 
 	// These belong to the writer.
 	delivered int64
@@ -104,7 +106,8 @@ func (k *Consumer) Close() error {
 		return nil
 	}
 	delete(c.consumers, k)
-	c.selectorBytes -= len(k.Selector)
+	c.selectorBytes -= k.selectorBytes()
+	c.moreTopics -= len(k.moreTopics)
 	defer k.releaseRetained()
 	defer k.stop() // after the cancellation, or the messages would come back
 	k.pause()

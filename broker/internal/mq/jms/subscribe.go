@@ -63,7 +63,7 @@ func (c *Conn) Subscribe(s Subscription, h Handler) (*Consumer, error) {
 	if len(parts) == 1 && !parts[0].pattern() {
 		k.Destination = parts[0]
 		err = c.open(k)
-	} else if err = c.checkSubscription(s); err == nil {
+	} else if err = c.checkSubscription(k); err == nil {
 		c.add(k)
 		err = k.joinAll(parts)
 	}
@@ -76,7 +76,7 @@ func (c *Conn) Subscribe(s Subscription, h Handler) (*Consumer, error) {
 // open starts a consumer of one destination.
 func (c *Conn) open(k *Consumer) error {
 	s := k.Subscription
-	err := c.checkSubscription(s)
+	err := c.checkSubscription(k)
 	if err == nil {
 		err = cmp.Or(s.Destination.check(), s.Options.check(s.Destination), c.checkOwn(s.Destination))
 	}
@@ -107,20 +107,24 @@ func (c *Conn) open(k *Consumer) error {
 
 func (c *Conn) add(k *Consumer) {
 	c.consumers[k] = struct{}{}
-	c.selectorBytes += len(k.Selector)
+	c.selectorBytes += k.selectorBytes()
+	c.moreTopics += len(k.moreTopics)
 }
 
-func (c *Conn) checkSubscription(s Subscription) error {
+// selectorBytes counts the selector once for each binding.
+func (k *Consumer) selectorBytes() int { return len(k.Selector) * (1 + len(k.moreTopics)) }
+
+func (c *Conn) checkSubscription(k *Consumer) error {
 	if c.broker == nil {
 		return errNotOpen
 	}
-	if len(c.consumers) >= consumersMax {
+	if len(c.consumers)+c.moreTopics+len(k.moreTopics) >= consumersMax {
 		return Errorf(LimitExceeded, "a connection may have %d consumers", consumersMax)
 	}
-	if c.selectorBytes+len(s.Selector) > selectorBytesMax {
+	if c.selectorBytes+k.selectorBytes() > selectorBytesMax {
 		return Errorf(LimitExceeded, "the selectors of a connection may have %d bytes in all", selectorBytesMax)
 	}
-	parsed, err := selector.Parse(s.Selector)
+	parsed, err := selector.Parse(k.Selector)
 	if err != nil {
 		return Errorf(InvalidSelector, "%v", err)
 	}
@@ -219,6 +223,13 @@ func (k *Consumer) attach(need *mq.Permission, q mq.Queue) error {
 	if err := k.conn.bind(need, k.binding()); err != nil {
 		return err
 	}
+	for _, topic := range k.moreTopics {
+		b := k.binding()
+		b.Key = mq.BindingKey(topic.Name)
+		if err := k.conn.bind(onTopic(api.OpRead, topic.Name), b); err != nil {
+			return err
+		}
+	}
 	return k.consume(need, "")
 }
 
@@ -243,7 +254,10 @@ func (k *Consumer) consume(need *mq.Permission, filter string) (err error) {
 		Owner: c.owner, Tag: "jms-" + strconv.FormatUint(c.serial, 10), Priority: k.Priority, Sole: k.Exclusive,
 		Prefetch: max(k.Prefetch, 0), NoAck: k.AutoAck, Exclusive: k.Durable && !k.Shared, Selector: filter, Pull: k.Pull,
 	}
-	k.source, err = invoke(c.ctx, c, mq.OpConsume, mq.Consuming.Consume,
-		mq.Consume{Queue: inVHost(k.queue), ConsumerInfo: info, Receiver: receiver{k}, Stream: k.Stream, Managed: need})
+	req := mq.Consume{Queue: inVHost(k.queue), ConsumerInfo: info, Receiver: receiver{k}, Stream: k.Stream, Managed: need}
+	for _, topic := range k.moreTopics {
+		req.AlsoManaged = append(req.AlsoManaged, *onTopic(api.OpRead, topic.Name))
+	}
+	k.source, err = invoke(c.ctx, c, mq.OpConsume, mq.Consuming.Consume, req)
 	return err
 }

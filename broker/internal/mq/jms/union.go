@@ -18,7 +18,8 @@ const (
 )
 
 // union feeds a Consumer of a composite destination or a wildcard queue. It has a member, which is a Consumer too, for
-// each part and for each queue that matches. union_credit.go shares the credit among them.
+// each part and for each queue that matches. All topics have one member, so that a message that matches several of them
+// arrives once, and in order. union_credit.go shares the credit among the members.
 type union struct {
 	consumer *Consumer
 
@@ -48,11 +49,15 @@ func (k *Consumer) joinAll(parts []Destination) error {
 	c, u := k.conn, &union{consumer: k, joined: map[Destination]*Consumer{}}
 	k.union = u
 	u.prefetch.Store(int64(k.Prefetch))
+	var topics []Destination
 	for _, part := range parts {
 		var err error
 		switch {
 		case part.Kind != Queue && k.Name != "":
 			err = Errorf(Unsupported, "a durable or shared subscription cannot have a composite destination")
+		case part.Kind == Topic && !part.advisory():
+			err = part.check()
+			topics = append(topics, part)
 		case !part.pattern():
 			err = u.join(part, false)
 		case c.patterns >= patternsMax:
@@ -66,6 +71,11 @@ func (k *Consumer) joinAll(parts []Destination) error {
 			return err
 		}
 	}
+	if len(topics) > 0 {
+		if err := u.join(topics[0], false, topics[1:]...); err != nil {
+			return err
+		}
+	}
 	if len(u.patterns) > 0 && !k.Browse {
 		if err := c.Watch(u, u.rematch); err != nil {
 			return err
@@ -74,12 +84,12 @@ func (k *Consumer) joinAll(parts []Destination) error {
 	return u.match()
 }
 
-func (u *union) join(d Destination, matched bool) error {
+func (u *union) join(d Destination, matched bool, moreTopics ...Destination) error {
 	k, c := u.consumer, u.consumer.conn
 	if len(u.joined) >= membersMax {
 		return Errorf(LimitExceeded, "a consumer may have %d destinations", membersMax)
 	}
-	m := &Consumer{Subscription: k.Subscription, conn: c, parent: u, matched: matched}
+	m := &Consumer{Subscription: k.Subscription, conn: c, parent: u, matched: matched, moreTopics: moreTopics}
 	m.Destination, m.Stream, m.handler = d, nil, member{u, m}
 	if u.limited() {
 		m.Pull, m.Prefetch = true, 0
