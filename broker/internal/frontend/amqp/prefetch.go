@@ -9,11 +9,13 @@ import (
 // adjustAfter is how long a basic.qos waits for a basic.consume, before it applies to the running consumers.
 const adjustAfter = time.Second
 
-// adjustment tells the two uses of basic.qos without the global flag apart.
-//
-// Most clients mean the consumers that they start next, which is all that RabbitMQ implements. Others follow the
-// specification and mean those that are running: Celery adds one to its limit for each scheduled task that it holds.
-// These clients send no basic.consume afterwards.
+// celeryLibrary is the product name of the only client whose basic.qos can reach running consumers without the global
+// flag. Celery adds one to its limit for each scheduled task that it holds, but sets that flag only for a server whose
+// product name is RabbitMQ.
+const celeryLibrary = "py-amqp"
+
+// adjustment tells Celery from the other applications of celeryLibrary. Those mean the consumers that they start next,
+// as in RabbitMQ. Celery sends no basic.consume after its basic.qos.
 type adjustment struct {
 	timer  *time.Timer // set by the first basic.qos since the last basic.consume
 	active bool        // the timer has expired, so each further basic.qos applies at once
@@ -40,6 +42,9 @@ func (ch *channel) qos(r *mq.Reader) error {
 		return nil
 	}
 	ch.conn.locked(func() { ch.consumerPrefetch = count })
+	if ch.conn.info.Software != celeryLibrary {
+		return nil
+	}
 	if ch.adjustment.active {
 		ch.adjustConsumers()
 	} else if ch.adjustment.timer == nil && len(ch.consumers) > 0 {

@@ -25,7 +25,7 @@ func TestPrefetchIsPerConsumerForEveryClient(t *testing.T) {
 
 func TestPrefetchOfRunningConsumers(t *testing.T) {
 	simulate(t, func(f *fixture) {
-		c := f.connect("any", 0)
+		c := f.connect("py-amqp", 0)
 		c.send(qosFrame(3, false), consumeFrame("q", "a"))
 		c.expect(basicQosOK, basicConsumeOK, basicDeliver, basicDeliver, basicDeliver)
 		for _, step := range []struct {
@@ -40,6 +40,20 @@ func TestPrefetchOfRunningConsumers(t *testing.T) {
 			if got := f.prefetch.Load(); got != step.want {
 				t.Errorf("after basic.qos %d the limit is %d, want %d", step.count, got, step.want)
 			}
+		}
+	})
+}
+
+func TestRaisedPrefetchLeavesEarlierConsumers(t *testing.T) {
+	simulate(t, func(f *fixture) {
+		c := f.connect("any", 0)
+		c.send(qosFrame(3, false), consumeFrame("q", "a"))
+		c.expect(basicQosOK, basicConsumeOK, basicDeliver, basicDeliver, basicDeliver)
+		c.send(qosFrame(9, false))
+		c.expect(basicQosOK)
+		time.Sleep(2 * adjustAfter)
+		if n := f.prefetch.Load(); n != 0 {
+			t.Errorf("the running consumer got the limit %d", n)
 		}
 	})
 }
