@@ -92,6 +92,7 @@ func toMessage(f *frame, now int64) (*jms.Message, error) {
 		}
 		m.Properties[name] = value
 	}
+	transformSent(m, f)
 	if ttl := h["expiration"]; ttl != "" && mq.ValidExpiration(ttl) { // RabbitMQ's header
 		ms, _ := strconv.ParseInt(ttl, 10, 64)
 		m.Expiration = now + ms
@@ -102,8 +103,8 @@ func toMessage(f *frame, now int64) (*jms.Message, error) {
 }
 
 // writeMessage completes a MESSAGE frame.
-func (c *conn) writeMessage(e *encoder, d *jms.Delivery) {
-	m := d.Message
+func (c *conn) writeMessage(e *encoder, d *jms.Delivery, transformation string) {
+	m := transformed(d.Message, transformation)
 	body, contentType := m.Body, m.ContentType
 	switch m.BodyType {
 	case jms.MapBody:

@@ -16,9 +16,10 @@ const defaultPrefetch = 1000
 // subscription is the jms.Handler of one SUBSCRIBE.
 type subscription struct {
 	*jms.Consumer
-	conn       *conn
-	id         string
-	cumulative bool
+	conn           *conn
+	id             string
+	cumulative     bool
+	transformation string // empty, or a key of transformations
 
 	// These are guarded by conn.mu.
 	unacked  list.List // of *unacked, in the order of delivery
@@ -46,6 +47,9 @@ func (c *conn) subscribe(f *frame) error {
 		return invalidf("SUBSCRIBE needs the header id, with at most %d bytes", idMax)
 	case c.subscriptions[s.id] != nil:
 		return invalidf("the subscription %q exists already", s.id)
+	}
+	if _, known := transformations[f.headers[transformationHeader]]; known {
+		s.transformation = strings.Clone(f.headers[transformationHeader])
 	}
 	request, err := toSubscription(f)
 	if err != nil {
@@ -121,7 +125,7 @@ func (s *subscription) Deliver(d *jms.Delivery) {
 	default:
 		id = s.track(d)
 	}
-	c.writeMessage(e.header("message-id", id), d)
+	c.writeMessage(e.header("message-id", id), d, s.transformation)
 }
 
 // Ended implements jms.Handler.
