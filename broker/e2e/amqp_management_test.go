@@ -143,9 +143,11 @@ func testDelayedMessages(m management) {
 		m.want("POST bindings/shop/e/later/q/waiting", "{}", 201)
 		m.want("POST exchanges/shop/later/publish", strings.Replace(managementMessage, `"n":`, `"x-delay":3600000,"n":`, 1),
 			200, "true")
-		m.want("GET queues/shop/waiting", "", 200, `"messages":1`, `"messages_delayed":1`, `"messages_ready":0`)
-		m.want("DELETE queues/shop/waiting?if-empty=true", "", 400, "not empty")
-		m.want("DELETE queues/shop/waiting", "", 204)
+		const held = "queues/shop/amq.delayed-messages"
+		m.want("GET "+held, "", 200, `"messages":1`, `"messages_delayed":1`, `"messages_ready":0`)
+		m.want("DELETE "+held+"?if-empty=true", "", 400, "not empty")
+		m.want("DELETE "+held, "", 204)
+		m.want("DELETE queues/shop/waiting?if-empty=true", "", 204)
 	}
 	m.want("DELETE exchanges/shop/later", "", 204)
 }

@@ -195,19 +195,19 @@ func wireConsumerTimeout(t *testing.T, a, b *wireClient) {
 	}
 }
 
-// wireDelayed shows that a delayed message is routed when it is published.
+// wireDelayed shows that a delayed message is not returned, because it may have a route when it is due.
 func wireDelayed(t *testing.T, a, b *wireClient) {
 	a.declare("delayed")
 	a.must(a.ExchangeDeclare("later", "x-delayed-message", true, false, false, false,
 		amqp091.Table{"x-delayed-type": "fanout"}))
-	publish := func(kind string) {
-		a.must(a.Publish("later", "", true, false, amqp091.Publishing{Type: kind, Headers: amqp091.Table{"x-delay": 300}}))
+	publish := func(kind string, ms int) {
+		a.must(a.Publish("later", "", true, false, amqp091.Publishing{Type: kind, Headers: amqp091.Table{"x-delay": ms}}))
 	}
 	returns := a.NotifyReturn(make(chan amqp091.Return, 2))
-	publish("unbound")
+	publish("waiting", 3_600_000)
+	publish("unbound", 0)
 	a.must(a.QueueBind("delayed", "", "later", false, nil))
-	publish("bound")
-	a.must(a.QueueUnbind("delayed", "", "later", nil))
+	publish("bound", 300)
 	if r := wireNext(t, returns); r.Type != "unbound" {
 		t.Errorf("%q was returned", r.Type)
 	}

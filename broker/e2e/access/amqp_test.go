@@ -72,6 +72,13 @@ var amqpWays = ways{listener: "amqp", in: []path{
 		key := t.allowTopicExchange()
 		return func() { t.publish(mq.TopicExchange, key, nil) }
 	}},
+	{name: "CC at amq.topic", kinds: anMQTTTopic, silent: true, open: func(t *trial) func() {
+		key := t.allowTopicExchange()
+		own := t.acl(api.OpWrite, api.ResourceMQTTTopic, t.own)
+		own.Pattern = api.PatternLiteral
+		t.grant(own)
+		return func() { t.publish(mq.TopicExchange, t.own, amqp091.Table{"CC": []any{key}}) }
+	}},
 	{name: "exchange binding to amq.topic", kinds: anMQTTTopic, silent: true, open: func(t *trial) func() {
 		key := t.allowTopicExchange()
 		t.bindOwnExchange(t.amqp())

@@ -34,10 +34,14 @@ type BridgeEnd interface {
 type Passage struct {
 	Reached bool
 	Delay   time.Duration
+	// ExtraKeys are the keys in CC and BCC with which the message has reached it.
+	ExtraKeys []string
 	// Meter is that of the exchange at which the routing began, whichever that is. It may be nil.
 	Meter *rate.Meter
 	// ViaTopics is as in Destination, and is also set if no queue gets the message.
 	ViaTopics bool
+	// Delayed says that some exchange delays the message.
+	Delayed bool
 }
 
 // BridgeCopy is what a Bridge stores in place of a message.

@@ -21,6 +21,11 @@ type Message struct {
 	Properties
 	Body []byte
 	JMS  *JMS // nil unless a JMS front end published it, or it was read from a record with an expiry
+	// BCC has the keys of the header BCC once a queue holds the message. They route its dead letter, and consumers do
+	// not get them. AppendMessage leaves them out.
+	BCC []string
+	// Hold is nil unless the message was read from a DelayQueue.
+	Hold *Hold
 }
 
 // Properties are the standard properties of a message.
@@ -41,7 +46,7 @@ type Properties struct {
 func (m *Message) Size() int {
 	return len(m.Body) + len(m.Exchange) + len(m.RoutingKey) + m.Headers.Size() + len(m.ContentType) +
 		len(m.ContentEncoding) + len(m.CorrelationID) + len(m.ReplyTo) + len(m.Expiration) + len(m.MessageID) +
-		len(m.Type) + len(m.UserID) + len(m.AppID) + len(m.ClusterID) + m.JMS.size()
+		len(m.Type) + len(m.UserID) + len(m.AppID) + len(m.ClusterID) + m.JMS.size() + keysSize(m.BCC)
 }
 
 // jmsMark precedes Message.JMS between brokers. It stands in place of the body's length, and no body is that long.

@@ -93,7 +93,7 @@ func FromRecord(queue Name, r *record.Record) *Message {
 	if foreign {
 		expires, ok = set.ExpiresAt()
 	}
-	if ok {
+	if ok && m.Hold == nil { // the record of a delayed message expires when that is due
 		m.setExpiry(expires, r, foreign)
 	}
 	return m
@@ -197,6 +197,10 @@ func storedEnvelope(queue Name, r *record.Record) *Message {
 	}
 	if b, ok := r.Header(jmsHeader); ok {
 		m.JMS = (&Reader{Rest: b}).jms()
+	}
+	m.BCC = storedBCC(r)
+	if queue.Name == DelayQueue {
+		m.Hold = storedHold(r)
 	}
 	return m
 }

@@ -21,21 +21,29 @@ const (
 	senderHeader = "x-scheduled-by"
 )
 
-// Scheduler defines the SchedulerQueue of a virtual host.
-func Scheduler(vhost string) QueueDefinition {
-	return QueueDefinition{Name: Name{VHost: vhost, Name: SchedulerQueue}, Durable: true,
-		Arguments: Table{schedulerArgument: true, "x-dead-letter-exchange": TopicExchange}}
+// Scheduler defines a SchedulerQueue or a DelayQueue.
+func Scheduler(name Name) QueueDefinition {
+	d := QueueDefinition{Name: name, Durable: true, Arguments: schedulerArguments()}
+	if name.Name == DelayQueue { // no other type can have a reserved name
+		d.Arguments[TypeArgument] = "classic"
+	}
+	return d
+}
+
+func schedulerArguments() Table {
+	return Table{schedulerArgument: true, "x-dead-letter-exchange": TopicExchange}
 }
 
 // IsScheduler reports whether a queue has the definition of Scheduler, and was declared at feature.JMSScheduler or
 // later. Older brokers let ordinary users declare the name, and record no Origin.
 func (q *Queue) IsScheduler() bool {
-	if q.Name.Name != SchedulerQueue || q.Origin == OriginUnknown || !q.Durable || q.AutoDelete {
+	named := q.Name.Name == SchedulerQueue || q.Name.Name == DelayQueue
+	if !named || q.Origin == OriginUnknown || !q.Durable || q.AutoDelete {
 		return false
 	}
 	arguments := maps.Clone(q.Arguments)
 	delete(arguments, TypeArgument) // a virtual host can add its default
-	return maps.Equal(arguments, Scheduler(q.Name.VHost).Arguments)
+	return maps.Equal(arguments, schedulerArguments())
 }
 
 // AwaitsRouting reports whether a message is for a JMS topic, and becomes due later. now is in Unix ms.

@@ -14,7 +14,7 @@ func TestOnlyTheBrokersQueueIsAScheduler(t *testing.T) {
 		"another argument":  {func(q *Queue) { q.Arguments["x-max-length"] = int64(0) }, false},
 		"deleted when idle": {func(q *Queue) { q.AutoDelete = true }, false},
 	} {
-		q := &Queue{QueueDefinition: Scheduler(DefaultVHost), Origin: OriginCreated}
+		q := &Queue{QueueDefinition: Scheduler(Name{DefaultVHost, SchedulerQueue}), Origin: OriginCreated}
 		c.change(q)
 		if q.IsScheduler() != c.want {
 			t.Errorf("%s: want %v", name, c.want)

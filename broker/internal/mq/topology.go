@@ -321,8 +321,11 @@ type Directory interface {
 	QueueOfTopic(ctx context.Context, topic string) (*Queue, error)
 	// Route appends the queues that get a message, each once. internal allows an internal exchange.
 	Route(ctx context.Context, vhost string, m *Message, internal bool, to []Destination) ([]Destination, error)
-	// Trace is Route, and also reports whether the message passes TopicExchange.
+	// Trace is Route, and also reports whether the message passes TopicExchange. In place of the queues behind a
+	// delayed-message exchange, it returns a destination with a Hold.
 	Trace(ctx context.Context, vhost string, m *Message, internal bool, to []Destination) ([]Destination, Passage, error)
+	// Resume routes a message from a delayed-message exchange on, without any delay.
+	Resume(ctx context.Context, exchange Name, m *Message) ([]Destination, Passage, error)
 	// Explain is Trace for a message that is not published. It changes nothing, and adds its hops to p.
 	Explain(ctx context.Context, vhost string, m *Message, internal bool, p *Preview) ([]Destination, Passage, error)
 	// Remove deletes an auto-delete queue that lost its last consumer, or a queue that has expired.
@@ -345,4 +348,6 @@ type Destination struct {
 	ViaTopics bool
 	// Copy is set in the destination of a Bridge, whose Queue stands for a partition and has no entry.
 	Copy BridgeCopy
+	// Hold is set if Queue is the DelayQueue.
+	Hold *Hold
 }

@@ -31,12 +31,35 @@ func (c *Copier) Export(ctx context.Context, e module.Export) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := v.checkDelayQueues(e); err != nil {
+		return nil, err
+	}
 	whole := v.export(e, req.tenants)
 	whole.version = sum(whole.encode())
 	if whole.version == req.known {
 		return page{version: whole.version}.encode(), nil
 	}
 	return whole.cut(req.after, c.pageBytes).encode(), nil
+}
+
+// checkDelayQueues refuses a promotion that would leave the delayed messages of mirrored queues behind.
+func (v *view) checkDelayQueues(e module.Export) error {
+	if !e.Final {
+		return nil
+	}
+	topics := byName(e.Topics)
+	needed := v.exchangesLeadingTo(func(t *metadata.Topic) bool { return topics[t.Name] != nil })
+	for _, d := range v.definitions {
+		if !needed[nameOf(d.Key)] || !topology.DelaysMessages(*d.Entry) {
+			continue
+		}
+		t := v.state.Topic(mq.Name{VHost: d.VHost, Name: mq.DelayQueue}.Topic())
+		if t != nil && !t.ReadOnly() && topics[t.Name] == nil {
+			return api.Errorf(api.CodePolicyViolation,
+				"topic %q can hold delayed messages for mirrored queues: mirror it too, or delete it", t.Name)
+		}
+	}
+	return nil
 }
 
 // cut returns the page of a whole export that follows a key.

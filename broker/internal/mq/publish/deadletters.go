@@ -171,11 +171,26 @@ func (s *Service) routeDead(
 	return letters, outcomes, nil
 }
 
-// routedDeadLetter returns a dead letter without the header CC, if a dead-letter key has replaced the keys in it.
+// routedDeadLetter returns a dead letter with the keys that route it. A dead-letter key has replaced those in CC.
 func routedDeadLetter(m *mq.Message, from *mq.Queue) *mq.Message {
-	if m.Headers["CC"] != nil && (from.Settings.DeadLetterKey != nil || len(routingKeys(m)) == 1) {
-		m = withHeaders(m)
+	return forRouting(m, from.Settings.DeadLetterKey == nil && len(routingKeys(m)) > 1)
+}
+
+// forRouting gives a stored message its header BCC back. It removes the header CC unless keepCC is set.
+func forRouting(m *mq.Message, keepCC bool) *mq.Message {
+	if m.Headers["CC"] == nil && len(m.BCC) == 0 {
+		return m
+	}
+	m = withHeaders(m)
+	if !keepCC {
 		delete(m.Headers, "CC")
+	}
+	if len(m.BCC) > 0 {
+		keys := make([]any, len(m.BCC))
+		for i, key := range m.BCC {
+			keys[i] = key
+		}
+		m.Headers["BCC"] = keys
 	}
 	return m
 }

@@ -20,6 +20,9 @@ func fromClient(m *mq.Message) *mq.Message {
 	}
 	out := withHeaders(m)
 	delete(out.Headers, "BCC")
+	if hidden {
+		out.BCC = keysIn(m.Headers["BCC"])
+	}
 	if history != nil {
 		first := mq.Table{}
 		maps.Copy(first, history[0].(mq.Table))
@@ -27,6 +30,17 @@ func fromClient(m *mq.Message) *mq.Message {
 		out.Headers[mq.DeathHeader] = append([]any{first}, history[1:]...)
 	}
 	return out
+}
+
+// keysIn returns the routing keys in the value of a header.
+func keysIn(header any) (keys []string) {
+	list, _ := header.([]any)
+	for _, value := range list {
+		if key, ok := value.(string); ok && len(key) <= mq.MaxName {
+			keys = append(keys, key)
+		}
+	}
+	return keys
 }
 
 // withHeaders returns a copy whose headers can be changed.
@@ -83,7 +97,7 @@ func deadLetterOf(m *mq.Message, from *mq.Queue, reason mq.DeathReason, now time
 		out.JMS.Due, out.JMS.Expires = 0, 0
 	}
 	if key := from.Settings.DeadLetterKey; key != nil {
-		out.RoutingKey = *key
+		out.RoutingKey, out.BCC = *key, nil
 	}
 	return out
 }

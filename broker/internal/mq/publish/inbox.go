@@ -122,6 +122,7 @@ func (s *Service) enqueueRelayed(q *mq.Queue, r relayed) error {
 	if err != nil {
 		return err
 	}
+	m.BCC = r.bcc
 	return s.enqueueIn(q, r.id, mq.Arrival{Message: m, Delay: r.delay})
 }
 

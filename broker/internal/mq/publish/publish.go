@@ -154,6 +154,7 @@ func (s *Service) publish(ctx context.Context, p mq.Publish, mayCross bool) (int
 	if err != nil {
 		return 0, err
 	}
+	restrictHolds(&p, to)
 	if p.RouteOnly {
 		*p.Route = mq.Route{To: slices.Clone(to), Via: via}
 		return len(to), nil
@@ -218,6 +219,9 @@ func (s *Service) validate(ctx context.Context, m *mq.Message, to []mq.Destinati
 func (s *Service) checkSchema(ctx context.Context, m *mq.Message, d mq.Destination) error {
 	if s.cfg.Validate == nil || d.Queue.Topic == "" {
 		return nil
+	}
+	if d.Hold != nil {
+		return s.checkHeldSchemas(ctx, m, d)
 	}
 	err := s.cfg.Validate(ctx, d, m)
 	if err != nil && api.CodeOf(err) == api.CodeInvalidRecord {

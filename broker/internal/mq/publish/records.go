@@ -34,6 +34,9 @@ func (e *entry) record(now int64, level feature.Level) record.Record {
 	if level >= feature.MessageProperties {
 		r.Headers = properties.AppendAMQPText(r.Headers)
 	}
+	if level >= feature.ExtraRoutingKeys || e.Hold != nil {
+		r.Headers = m.AppendBCC(r.Headers, e.Queue)
+	}
 	if e.Key != "" {
 		r.Key = []byte(e.Key)
 	}
@@ -46,6 +49,11 @@ func (e *entry) record(now int64, level feature.Level) record.Record {
 	due, expires := e.due(now), int64(0)
 	if due > now {
 		add(record.DueHeader, due)
+	}
+	if e.Hold != nil {
+		add(record.ExpiresHeader, due)
+		r.Headers = append(r.Headers, e.Hold.Header())
+		return r
 	}
 	if m.Expiration != "" {
 		ttl, _ := strconv.ParseInt(m.Expiration, 10, 64) // Publish has checked it

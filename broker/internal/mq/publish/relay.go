@@ -26,6 +26,7 @@ type relayed struct {
 	id      mq.QueueID
 	delay   time.Duration
 	message []byte
+	bcc     []string
 }
 
 // failure is the outcome of a message that was not enqueued.
@@ -46,6 +47,7 @@ var methodEnqueue = calls.Method[enqueueRequest, []failure]{
 			idFields(f, &m.id)
 			calls.Int(f, &m.delay)
 			calls.Bytes(f, &m.message)
+			calls.List(f, &m.bcc, calls.String[string])
 		})
 	},
 	Response: calls.ListOf(func(f *calls.Fields, r *failure) {
@@ -90,7 +92,8 @@ func (r *relay) call(entries []entry) ([]failure, error) {
 		from: router.ID, stream: r.s.stream, serial: r.s.serial.Add(1), messages: make([]relayed, len(entries)),
 	}
 	for i, e := range entries {
-		req.messages[i] = relayed{e.Queue.Name, e.Queue.ID, e.Delay, mq.AppendMessage(make([]byte, 0, e.size), e.message)}
+		encoded := mq.AppendMessage(make([]byte, 0, e.size), e.message)
+		req.messages[i] = relayed{e.Queue.Name, e.Queue.ID, e.Delay, encoded, e.message.BCC}
 	}
 	ctx, cancel := context.WithTimeout(r.s.ctx, patience)
 	defer cancel()

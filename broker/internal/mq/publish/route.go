@@ -35,7 +35,8 @@ func (s *Service) resume(
 	var current []mq.Destination // the routes that the message has now, once they are needed
 	for _, d := range p.Route.To {
 		name := d.Queue.Name
-		if strings.HasPrefix(name.Name, "amq.") || s.exists(ctx, d.Queue) {
+		generated := d.Hold == nil && strings.HasPrefix(name.Name, "amq.")
+		if generated || s.exists(ctx, d.Queue) {
 			d.Queue = s.withCurrentSettings(ctx, d.Queue)
 			to = append(to, d)
 			continue
@@ -51,6 +52,9 @@ func (s *Service) resume(
 		i := slices.IndexFunc(current, func(d mq.Destination) bool { return d.Queue.Name == name })
 		if i < 0 {
 			return nil, via, mq.Refuse(mq.PreconditionFailed, "queue '%s' was deleted before the commit", name.Name)
+		}
+		if d.Hold != nil { // all delayed-message exchanges have the same queue
+			current[i].Hold = d.Hold
 		}
 		to = append(to, current[i])
 	}

@@ -27,27 +27,46 @@ func (s *Service) scheduler(ctx context.Context, p mq.Publish) (*mq.Queue, error
 	return s.cfg.Scheduler(ctx, p.VHost)
 }
 
-// routeDue is routeDead for mq.SchedulerQueue. It publishes each message as its sender would now, and so drops it if
-// the sender has lost the permission.
+// released is a due message with its routes. It is zero if the message is dropped.
+type released struct {
+	message *mq.Message
+	to      []mq.Destination
+	via     mq.Passage
+	writer  ops.Permissions
+}
+
+// releaseScheduled routes a message of mq.SchedulerQueue as its sender would now, and so drops it if the sender has
+// lost the permission.
+func (s *Service) releaseScheduled(ctx context.Context, vhost string, stored *mq.Message) (released, error) {
+	m, sender := stored.Released()
+	var writer ops.Permissions
+	if authority := s.cfg.Authority(); sender != nil && authority != nil {
+		writer = ops.Permissions{Authority: authority, Who: sender}
+	}
+	if writer.Who != nil && !mq.MayRelease(writer, vhost, m) {
+		return released{}, nil
+	}
+	if m.JMS != nil { // the clock of this broker decides, also for a copy that crosses to MQTT
+		m.JMS = new(*m.JMS)
+		m.JMS.Due = min(m.JMS.Due, s.cfg.Now().UnixMilli())
+	}
+	to, via, err := s.cfg.Directory.Trace(ctx, vhost, m, true, nil)
+	return released{fromClient(m), to, via, writer}, err
+}
+
+// routeDue is routeDead for an mq.Scheduler.
 func (s *Service) routeDue(
 	ctx context.Context, from *mq.Queue, messages []*mq.Message,
 ) (letters []letter, _ mq.Outcomes, _ error) {
 	outcomes, vhost := make(mq.Outcomes, len(messages)), from.Name.VHost
+	release := s.releaseScheduled
+	if from.Name.Name == mq.DelayQueue {
+		release = s.releaseDelayed
+	}
 	for i, stored := range messages {
-		m, sender := stored.Released()
-		var writer ops.Permissions
-		if authority := s.cfg.Authority(); sender != nil && authority != nil {
-			writer = ops.Permissions{Authority: authority, Who: sender}
-		}
-		if writer.Who != nil && !mq.MayRelease(writer, vhost, m) {
-			continue
-		}
-		if m.JMS != nil { // the clock of this broker decides, also for a copy that crosses to MQTT
-			m.JMS = new(*m.JMS)
-			m.JMS.Due = min(m.JMS.Due, s.cfg.Now().UnixMilli())
-		}
-		to, via, err := s.cfg.Directory.Trace(ctx, vhost, m, true, nil)
-		if mq.RefusalOf(err) != 0 {
+		r, err := release(ctx, vhost, stored)
+		m, to := r.message, r.to
+		if m == nil || mq.RefusalOf(err) != 0 {
 			continue
 		}
 		if err == nil {
@@ -57,8 +76,7 @@ func (s *Service) routeDue(
 			outcomes[i] = err
 			continue
 		}
-		m = fromClient(m)
-		to, outcomes[i] = s.validateDue(ctx, m, s.withCopy(to, vhost, m, via, writer))
+		to, outcomes[i] = s.validateDue(ctx, m, s.withCopy(to, vhost, m, r.via, r.writer))
 		if err := s.enablePriorities(ctx, m, to); err != nil {
 			return nil, nil, err
 		}
@@ -70,7 +88,7 @@ func (s *Service) routeDue(
 }
 
 // validateDue returns the queues whose schemas accept a message. It returns none if a check has failed, because the
-// message then stays in mq.SchedulerQueue and is routed again.
+// message then stays in its mq.Scheduler and is routed again.
 func (s *Service) validateDue(
 	ctx context.Context, m *mq.Message, to []mq.Destination,
 ) (valid []mq.Destination, _ error) {

@@ -20,7 +20,7 @@ func selecting(text string) mq.Binding {
 
 func TestRoutingIsBounded(t *testing.T) {
 	key := strings.Repeat("a.", 126) + "a"
-	headers := mq.Table{"CC": slices.Repeat([]any{key}, maxExtraKeys), "text": strings.Repeat("a", 100_000)}
+	headers := mq.Table{"CC": slices.Repeat([]any{key}, mq.MaxExtraKeys), "text": strings.Repeat("a", 100_000)}
 	for name, b := range map[string]mq.Binding{
 		"wildcards": {Source: "amq.topic", Key: strings.Repeat("#.*.", 63) + "z"},
 		"LIKE":      selecting("text LIKE '%" + strings.Repeat("a", 1000) + "b'"),
@@ -28,11 +28,11 @@ func TestRoutingIsBounded(t *testing.T) {
 		f := newFixture(t)
 		b.Destination = "q"
 		f.bind(b, false)
-		_, _, err := f.routeByCopy(t.Context(), "/", message(b.Source, key, headers), false, nil, nil)
+		_, _, err := f.routeByCopy(t.Context(), "/", message(b.Source, key, headers), false, nil, walkOptions{})
 		if mq.RefusalOf(err) != mq.PreconditionFailed || !strings.Contains(err.Error(), "steps") {
 			t.Errorf("%s: %v", name, err)
 		}
-		_, _, err = f.routeByCopy(t.Context(), "/", message(b.Source, key, headers), true, nil, nil)
+		_, _, err = f.routeByCopy(t.Context(), "/", message(b.Source, key, headers), true, nil, walkOptions{})
 		if !errors.Is(err, mq.ErrNoRoute) {
 			t.Errorf("%s, as a dead letter: %v", name, err)
 		}

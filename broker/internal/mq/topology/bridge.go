@@ -31,7 +31,7 @@ func (t *Topology) TopicsBound(ctx context.Context, vhost string) (_ bool, err e
 
 func (w *walk) passage() mq.Passage {
 	if i := slices.IndexFunc(w.hops, isTopicExchange); i >= 0 {
-		return mq.Passage{Reached: true, Delay: w.hops[i].delay}
+		return mq.Passage{Reached: true, Delay: w.hops[i].delay, ExtraKeys: append([]string(nil), w.keys[1:]...)}
 	}
 	return mq.Passage{}
 }

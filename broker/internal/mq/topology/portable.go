@@ -45,6 +45,11 @@ func withTopicID(e registry.Entry, id mq.QueueID) registry.Entry {
 // QueueOf decodes the entry of a queue. The result has no settings.
 func QueueOf(e registry.Entry) *mq.Queue { return readQueue(e, contents(e)).Queue }
 
+// DelaysMessages reports whether an entry is that of a delayed-message exchange.
+func DelaysMessages(e registry.Entry) bool {
+	return e.Kind == registry.Exchange && readExchange(e, contents(e)).Type == delayed
+}
+
 // Alternates returns the alternate exchange in force for each exchange that has one, by its arguments or by a policy.
 func (t *Topology) Alternates() map[mq.Name]string {
 	t.mu.RLock()
@@ -125,7 +130,7 @@ func checkStoredQueue(q *mq.Queue) error {
 	if q.DeclaredSource() != q.Source() && q.Subscription != "" {
 		return invalidArgument(subject{"queue", d.Name}, mq.SourceArgument, "the queue reads another topic")
 	}
-	if strings.HasPrefix(d.Name.Name, mq.GeneratedPrefix) {
+	if strings.HasPrefix(d.Name.Name, mq.GeneratedPrefix) || d.Name.Name == mq.DelayQueue {
 		d.Name.Name = strings.TrimPrefix(d.Name.Name, registry.ReservedPrefix)
 	}
 	if predatesStrictRules(q) {

@@ -10,7 +10,7 @@ import (
 func (t *Topology) Explain(
 	ctx context.Context, vhost string, m *mq.Message, internal bool, p *mq.Preview,
 ) ([]mq.Destination, mq.Passage, error) {
-	return t.trace(ctx, vhost, m, internal, nil, p)
+	return t.trace(ctx, vhost, m, internal, nil, walkOptions{preview: p})
 }
 
 // explain notes where the walk goes from an exchange whose candidates are final.

@@ -1,11 +1,10 @@
 package topology
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"math"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -15,8 +14,6 @@ import (
 )
 
 const (
-	// maxExtraKeys limits the routing keys in each of the headers CC and BCC.
-	maxExtraKeys = 1000
 	// maxSteps limits the work for one message. A step is a word of a key, a node of a trie, a binding, a step of a
 	// selector, or bytesPerStep of headers.
 	maxSteps     = 4_000_000
@@ -42,10 +39,11 @@ type walk struct {
 	seen     map[any]struct{}    // exchanges and lists of bindings
 	queues   map[string]struct{} // the names in out
 	steps    int
-	unlockAt int         // in steps
-	preview  *mq.Preview // nil unless the walk is for Explain
+	unlockAt int // in steps
+	walkOptions
 
 	requestedDelay time.Duration // applies from a delayed-message exchange on
+	delayed        bool          // such an exchange has applied it
 
 	// These describe the exchange that is being matched.
 	delay      time.Duration
@@ -58,6 +56,13 @@ type walk struct {
 	byNameDelay time.Duration
 
 	defaultExchange *exchange // nil unless a queue of the copy was found by name
+}
+
+// walkOptions are zero for a walk that begins at the message's exchange and goes all the way.
+type walkOptions struct {
+	preview    *mq.Preview // gets the hops, for Explain
+	delayQueue *mq.Queue   // gets the message in place of the queues behind a delayed-message exchange
+	resumeAt   string      // the exchange at which the walk begins, for Resume
 }
 
 type hop struct {
@@ -83,7 +88,7 @@ func (w *walk) release() {
 func (t *Topology) Route(
 	ctx context.Context, vhost string, m *mq.Message, internal bool, to []mq.Destination,
 ) ([]mq.Destination, error) {
-	to, _, err := t.Trace(ctx, vhost, m, internal, to)
+	to, _, err := t.trace(ctx, vhost, m, internal, to, walkOptions{})
 	return to, err
 }
 
@@ -91,19 +96,43 @@ func (t *Topology) Route(
 func (t *Topology) Trace(
 	ctx context.Context, vhost string, m *mq.Message, internal bool, to []mq.Destination,
 ) ([]mq.Destination, mq.Passage, error) {
-	return t.trace(ctx, vhost, m, internal, to, nil)
+	out, via, err := t.trace(ctx, vhost, m, internal, to, walkOptions{})
+	if err != nil || !via.Delayed {
+		return out, via, err
+	}
+	if slices.ContainsFunc(out[len(to):], func(d mq.Destination) bool { return t.isReadOnly(d.Queue.Topic) }) {
+		return out, via, nil // the mirror refuses the message while its publisher can be told
+	}
+	q, err := t.delayQueue(ctx, vhost)
+	if err != nil {
+		return to, mq.Passage{}, err
+	}
+	if q == nil {
+		return out, via, nil
+	}
+	viaTopics := via.ViaTopics // by the present bindings, so that a publisher learns of a denial
+	out, via, err = t.trace(ctx, vhost, m, internal, to, walkOptions{delayQueue: q})
+	via.ViaTopics = via.ViaTopics || viaTopics
+	for i := len(to); i < len(out); i++ {
+		out[i].ViaTopics = via.ViaTopics
+	}
+	return out, via, err
 }
 
-// trace notes its hops in preview, unless that is nil.
+// Resume implements mq.Directory.
+func (t *Topology) Resume(ctx context.Context, exchange mq.Name, m *mq.Message) ([]mq.Destination, mq.Passage, error) {
+	return t.trace(ctx, exchange.VHost, m, true, nil, walkOptions{resumeAt: exchange.Name})
+}
+
 func (t *Topology) trace(
-	ctx context.Context, vhost string, m *mq.Message, internal bool, to []mq.Destination, preview *mq.Preview,
+	ctx context.Context, vhost string, m *mq.Message, internal bool, to []mq.Destination, options walkOptions,
 ) ([]mq.Destination, mq.Passage, error) {
 	if m.Exchange != "" {
 		if err := t.current(ctx, vhost); err != nil {
 			return to, mq.Passage{}, err
 		}
 	}
-	out, passage, err := t.routeByCopy(ctx, vhost, m, internal, to, preview)
+	out, passage, err := t.routeByCopy(ctx, vhost, m, internal, to, options)
 	if m.Exchange != "" && len(out) > len(to)+1 {
 		out = out[:len(to)+len(withoutStandbyQueues(t.route.Metadata.Latest(), out[len(to):]))]
 	}
@@ -111,14 +140,14 @@ func (t *Topology) trace(
 }
 
 func (t *Topology) routeByCopy(
-	ctx context.Context, vhost string, m *mq.Message, internal bool, to []mq.Destination, preview *mq.Preview,
+	ctx context.Context, vhost string, m *mq.Message, internal bool, to []mq.Destination, options walkOptions,
 ) ([]mq.Destination, mq.Passage, error) {
 	w := walks.Get().(*walk)
 	defer w.release()
-	w.topology, w.message, w.out, w.byName, w.preview = t, m, to, m.Exchange == "", preview
+	w.topology, w.message, w.out, w.byName, w.walkOptions = t, m, to, m.Exchange == "", options
 	err := w.collectKeys()
 	if err == nil && !w.byName {
-		err = w.search(mq.Name{VHost: vhost, Name: m.Exchange}, internal)
+		err = w.search(mq.Name{VHost: vhost, Name: cmp.Or(w.resumeAt, m.Exchange)}, internal)
 	}
 	viaTopics := len(w.hops) > 1 && slices.ContainsFunc(w.hops, isTopicExchange)
 	if err == nil && w.byName {
@@ -131,7 +160,7 @@ func (t *Topology) routeByCopy(
 		w.out[i].ViaTopics = true
 	}
 	passage := w.passage()
-	passage.Meter, passage.ViaTopics = w.meter(vhost), viaTopics
+	passage.Meter, passage.ViaTopics, passage.Delayed = w.meter(vhost), viaTopics, w.delayed
 	return w.out, passage, nil
 }
 
@@ -143,9 +172,9 @@ func (w *walk) collectKeys() error {
 		list, _ := w.message.Headers[header].([]any)
 		for _, value := range list {
 			key, ok := value.(string)
-			if len(key) > mq.MaxName || len(list) > maxExtraKeys {
+			if len(key) > mq.MaxName || len(list) > mq.MaxExtraKeys {
 				return mq.Refuse(mq.PreconditionFailed, "the header %s may have %d routing keys of %d bytes each", header,
-					maxExtraKeys, mq.MaxName)
+					mq.MaxExtraKeys, mq.MaxName)
 			}
 			if ok {
 				w.keys = append(w.keys, key)
@@ -156,7 +185,9 @@ func (w *walk) collectKeys() error {
 }
 
 func (w *walk) search(start mq.Name, internal bool) error {
-	w.requestedDelay = delayOf(w.message)
+	if w.resumeAt == "" {
+		w.requestedDelay = w.message.RequestedDelay()
+	}
 	w.lock()
 	defer w.topology.mu.RUnlock()
 	if w.enter(start); len(w.hops) == 0 {
@@ -188,10 +219,15 @@ func errTooManySteps(start mq.Name, deadLetter bool) error {
 func (w *walk) cross(h hop) {
 	x := h.exchange
 	w.delay, w.candidates = h.delay, w.candidates[:0]
-	if x.Type == delayed {
-		w.delay = w.requestedDelay
-	}
 	w.advance(1)
+	if x.Type == delayed && w.requestedDelay > 0 {
+		w.delay, w.delayed = w.requestedDelay, true
+		if w.delayQueue != nil {
+			hold := &mq.Hold{Exchange: x.Name.Name, UsesCC: w.message.Headers["CC"] != nil}
+			w.out = append(w.out, mq.Destination{Queue: w.delayQueue, Delay: w.delay, Hold: hold})
+			return
+		}
+	}
 	x.matcher.match(w)
 	w.narrow(x)
 	if w.preview != nil {
@@ -314,17 +350,4 @@ func (t *Topology) closedToAlternates(q *mq.Queue) bool {
 func (t *Topology) needsACL(q *mq.Queue) bool {
 	stored := t.topicOf(q.Topic)
 	return q.IsPlainTopic() || stored != nil && topicrules.StoresMQTT(stored.Name, stored.Settings)
-}
-
-// delayOf reads the header x-delay, in milliseconds. An invalid value is no delay.
-func delayOf(m *mq.Message) time.Duration {
-	value := m.Headers["x-delay"]
-	if value == nil {
-		return 0
-	}
-	ms, err := strconv.ParseFloat(string(mq.Text(value)), 64)
-	if err == nil && ms > 0 && ms <= math.MaxUint32 {
-		return time.Duration(ms) * time.Millisecond
-	}
-	return 0
 }

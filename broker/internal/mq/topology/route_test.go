@@ -55,7 +55,7 @@ func message(exchange, key string, headers mq.Table) *mq.Message {
 }
 
 func (f fixture) routed(m *mq.Message) (names []string) {
-	to, _, err := f.routeByCopy(f.t.Context(), "/", m, false, nil, nil)
+	to, _, err := f.routeByCopy(f.t.Context(), "/", m, false, nil, walkOptions{})
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -214,7 +214,8 @@ func TestDelayCarriesOverToOtherExchanges(t *testing.T) {
 	f.bind(mq.Binding{Source: "later", Destination: "amq.fanout", ToExchange: true, Key: "*"}, false)
 	f.bind(mq.Binding{Source: "amq.fanout", Destination: "q"}, false)
 	for value, ms := range map[any]time.Duration{int32(7): 7, "8": 8, 9.5: 9, int8(-1): 0, int64(1) << 62: 0, nil: 0} {
-		to, _, err := f.routeByCopy(t.Context(), "/", message("later", "k", mq.Table{"x-delay": value}), false, nil, nil)
+		m := message("later", "k", mq.Table{"x-delay": value})
+		to, _, err := f.routeByCopy(t.Context(), "/", m, false, nil, walkOptions{})
 		if err != nil || len(to) != 1 || to[0].Delay != ms*time.Millisecond {
 			t.Errorf("x-delay %v: %v, %v", value, to, err)
 		}
@@ -227,6 +228,6 @@ func BenchmarkRouteTopic(b *testing.B) {
 		f.bind(mq.Binding{Source: "amq.topic", Destination: fmt.Sprint(i), Key: fmt.Sprintf("*.%d.#", i)}, false)
 	}
 	for to := []mq.Destination(nil); b.Loop(); {
-		to, _, _ = f.routeByCopy(b.Context(), "/", m, false, to[:0], nil)
+		to, _, _ = f.routeByCopy(b.Context(), "/", m, false, to[:0], walkOptions{})
 	}
 }

@@ -44,11 +44,14 @@ func (b *Bridge) Destination(
 		b.toMQTT.unfit.Add(1)
 		return mq.Destination{}, false
 	}
+	if set.Metadata.Level >= feature.ExtraRoutingKeys {
+		c.addExtraTopics(via.ExtraKeys, to)
+	}
 	if !c.Allowed(writer) {
 		return mq.Destination{}, false
 	}
 	c.record, c.filtered = toRecord(m, topic, to, now), tenancy.Local(to.Topic) != mqtt.DefaultTopic
-	if record.HeaderSize+record.RecordSizeMax(c.record) > set.Metadata.TopicConfig(to.Of, api.NoBroker).MaxMessageBytes {
+	if record.HeaderSize+record.RecordSizeMax(c.Record()) > set.Metadata.TopicConfig(to.Of, api.NoBroker).MaxMessageBytes {
 		b.toMQTT.unfit.Add(1)
 		return mq.Destination{}, false
 	}
@@ -80,23 +83,51 @@ type mqttCopy struct {
 	bridge *Bridge
 	tenant tenancy.Key
 	topic  string
+	extra  []string // see mqtt.ExtraTopics
 	record record.Record
 	// filtered says that mqtt.filters has chosen the topic that stores the record, for the readers of other protocols.
 	filtered bool
 }
 
-func (c *mqttCopy) Record() record.Record { return c.record }
-
-func (c *mqttCopy) Wanted(ctx context.Context) bool {
-	return c.filtered || c.bridge.cfg.Subscribed(ctx, c.tenant, c.topic)
+func (c *mqttCopy) addExtraTopics(keys []string, to *rules.Source) {
+	for _, key := range keys {
+		topic, fits := TopicName(key)
+		if fits && len(c.extra) < mqtt.MaxExtraTopics && to.Serves([]byte(topic)) {
+			c.extra = append(c.extra, topic)
+		} else {
+			c.bridge.toMQTT.unfit.Add(1)
+		}
+	}
 }
 
-// Allowed counts a denial. Where ACLs apply, it denies a dead letter, whose publisher is unknown: anybody with a queue
-// of their own could otherwise write to every MQTT topic.
+func (c *mqttCopy) Record() record.Record {
+	r := c.record
+	if len(c.extra) > 0 {
+		r.Headers = append(slices.Clip(r.Headers), mqtt.ExtraTopicsHeader(c.extra))
+	}
+	return r
+}
+
+func (c *mqttCopy) Wanted(ctx context.Context) bool {
+	subscribed := func(topic string) bool { return c.bridge.cfg.Subscribed(ctx, c.tenant, topic) }
+	return c.filtered || subscribed(c.topic) || slices.ContainsFunc(c.extra, subscribed)
+}
+
+// Allowed also removes the extra topics that the writer may not use.
 func (c *mqttCopy) Allowed(writer ops.Permissions) bool {
+	if !c.allows(writer, c.topic) {
+		return false
+	}
+	c.extra = slices.DeleteFunc(c.extra, func(topic string) bool { return !c.allows(writer, topic) })
+	return true
+}
+
+// allows counts a denial. Where ACLs apply, it denies a dead letter or a delayed message, whose publisher is unknown:
+// anybody with a queue of their own could otherwise write to every MQTT topic.
+func (c *mqttCopy) allows(writer ops.Permissions, topic string) bool {
 	allowed := !c.bridge.cfg.Guarded()
 	if writer.Who != nil {
-		allowed = writer.Tenant() == c.tenant && writer.Rules().AllowsFilter(writer.Who, api.OpWrite, c.topic)
+		allowed = writer.Tenant() == c.tenant && writer.Rules().AllowsFilter(writer.Who, api.OpWrite, topic)
 	}
 	if !allowed {
 		c.bridge.toMQTT.denied.Add(1)

@@ -90,7 +90,7 @@ func countRecord(tree *filter.Tree[counted], source *rules.Source, r *record.Rec
 		return
 	}
 	var m *mqtt.Message
-	tree.Match(name, func(sub counted) {
+	matchRecord(tree, source, r, name, func(sub counted) {
 		b := sub.of
 		if r.Offset < max(b.From, b.next, sub.Since[source.ID]) {
 			return

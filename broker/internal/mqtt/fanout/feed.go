@@ -199,7 +199,7 @@ func (f *feed) match(s *scan, r *record.Record) {
 		return
 	}
 	var m *mqtt.Message
-	f.hub.tree.Match(name, func(sub *subscription) {
+	matchRecord(&f.hub.tree, f.source, r, name, func(sub *subscription) {
 		if sub.view != f.view.named {
 			return
 		}

@@ -38,6 +38,12 @@ func (s *Source) Name(key []byte) string {
 	return own
 }
 
+// Serves reports whether a record of the source can have an MQTT topic name. Whoever may write to the source can reach
+// the subscribers of these names, and of no others.
+func (s *Source) Serves(name []byte) bool {
+	return s.Named == "" && len(name) > 0 && name[0] != '$' && s.Name(name) == string(name)
+}
+
 // Sources are partitions by their IDs.
 type Sources map[api.PartitionID]*Source
 
