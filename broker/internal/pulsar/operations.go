@@ -19,6 +19,10 @@ type Operations interface {
 	AlterPulsarSubscription(context.Context, AlterRequest) (struct{}, error)
 	DescribePulsarTopic(context.Context, api.TopicPartition) (Stats, error)
 	PeekPulsar(context.Context, PeekRequest) (Found, error)
+	// ExpectPulsarTopic notes for a while that a client may be about to use a missing topic. It returns false if it
+	// cannot. FindExpectedPulsarTopic reports whether any broker has such a note.
+	ExpectPulsarTopic(context.Context, api.TopicPartition) (bool, error)
+	FindExpectedPulsarTopic(context.Context, api.TopicPartition) (bool, error)
 }
 
 // A durable subscription also needs the permission to read the group of its name. Results are not translated, because
@@ -37,6 +41,10 @@ var (
 	OpProducePulsar = ops.Declare(Operations.ProducePulsar, &ops.Op{Name: "ProducePulsar",
 		Resource: api.ResourceTopic, Permission: api.OpWrite, Tenant: ops.InArg})
 	OpDescribePulsarTopic = ops.Declare(Operations.DescribePulsarTopic, &ops.Op{Name: "DescribePulsarTopic",
+		Resource: api.ResourceTopic, Permission: api.OpDescribe, Tenant: ops.InArg})
+	OpExpectPulsarTopic = ops.Declare(Operations.ExpectPulsarTopic, &ops.Op{Name: "ExpectPulsarTopic",
+		Resource: api.ResourceTopic, Permission: api.OpDescribe, Tenant: ops.InArg})
+	OpFindExpectedPulsarTopic = ops.Declare(Operations.FindExpectedPulsarTopic, &ops.Op{Name: "FindExpectedPulsarTopic",
 		Resource: api.ResourceTopic, Permission: api.OpDescribe, Tenant: ops.InArg})
 	OpPeekPulsar = ops.Declare(Operations.PeekPulsar, &ops.Op{Name: "PeekPulsar",
 		Resource: api.ResourceTopic, Permission: api.OpRead, Tenant: ops.InArg, Quota: ops.FetchBytes})

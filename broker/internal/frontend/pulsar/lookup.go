@@ -46,10 +46,18 @@ func (c *conn) parse(ctx context.Context, topic string) (t target, err error) {
 	return t, err
 }
 
-func (c *conn) resolve(ctx context.Context, topic string, create bool) (t target, err error) {
+func (c *conn) resolve(ctx context.Context, topic string, create bool) (target, error) {
+	return c.resolveWith(ctx, topic, func(ctx context.Context, b api.Broker, n admin.Name) (admin.Topic, error) {
+		return c.server.admin.Resolve(ctx, b, n, create)
+	})
+}
+
+func (c *conn) resolveWith(
+	ctx context.Context, topic string, find func(context.Context, api.Broker, admin.Name) (admin.Topic, error),
+) (t target, err error) {
 	for {
 		if t, err = c.parse(ctx, topic); err == nil {
-			t.Topic, err = c.server.admin.Resolve(ctx, t.broker, t.name, create)
+			t.Topic, err = find(ctx, t.broker, t.name)
 		}
 		if !transient(err) || !server.Pause(ctx, retryPause) {
 			return t, err
@@ -80,7 +88,9 @@ func (c *conn) partitions(ctx context.Context, r *wire.Partitions) (any, error) 
 	if strings.HasPrefix(r.Topic, pulsar.CoordinatorTopic) {
 		return c.coordinators(r)
 	}
-	t, err := c.resolve(ctx, r.Topic, orTrue(r.CreateTopic))
+	t, err := c.resolveWith(ctx, r.Topic, func(ctx context.Context, b api.Broker, n admin.Name) (admin.Topic, error) {
+		return c.server.admin.ResolvePartitions(ctx, b, n, orTrue(r.CreateTopic))
+	})
 	if t.name.Partition >= 0 {
 		t.Partitions = 0
 	}
@@ -94,7 +104,7 @@ func (c *conn) lookup(ctx context.Context, r *wire.Lookup) (any, error) {
 		return c.lookupCoordinator(ctx, r)
 	}
 	for host := &c.server.host; ; {
-		t, err := c.resolve(ctx, r.Topic, false)
+		t, err := c.resolveWith(ctx, r.Topic, c.server.admin.ResolveLookup)
 		if t.broker != nil && api.CodeOf(err) == api.CodeUnknownTopicOrPartition {
 			t.Leader = host.ID
 		} else if err != nil {

@@ -145,6 +145,8 @@ func (w *watcher) look(ctx context.Context, changed changes) (*wire.WatchTopicsU
 	names := w.namespace.Names(changed.topics)
 	if changed.all {
 		names = w.namespace.AllNames()
+	}
+	if changed.all || slices.ContainsFunc(names, admin.Name.MayBeAbbreviated) { // a deleted topic has lost its full name
 		for _, local := range slices.Sorted(maps.Keys(w.known)) {
 			names = append(names, w.nameOf(local))
 		}

@@ -65,7 +65,16 @@ func listBrokers(q *request) (any, error) {
 
 // lookup names this broker for a missing topic, which a producer or consumer may create here.
 func lookup(q *request) (any, error) {
-	t, err := q.topic(false)
+	n, err := q.name()
+	if err != nil {
+		return nil, err
+	}
+	var t admin.Topic
+	if q.fromBrowser() {
+		t, err = q.admin.Resolve(q.ctx, q.broker, n, false)
+	} else {
+		t, err = q.admin.ResolveLookup(q.ctx, q.broker, n)
+	}
 	if admin.Missing(err) {
 		t.Leader = q.host.ID
 		_, err = q.admin.Namespace(q.ctx, q.broker, q.tenant, q.PathValue("namespace"))

@@ -78,11 +78,15 @@ func (q *request) create(ns *admin.Namespace, m topicMetadata) error {
 }
 
 func getPartitions(q *request) (any, error) {
-	t, err := q.topic(q.flag("checkAllowAutoCreation") && !q.fromBrowser())
+	n, err := q.name()
 	if err != nil {
 		return nil, err
 	}
-	return metadataOf(t), nil
+	t, err := q.admin.ResolvePartitions(q.ctx, q.broker, n, q.flag("checkAllowAutoCreation") && !q.fromBrowser())
+	if err != nil {
+		return nil, err
+	}
+	return metadataOf(&t), nil
 }
 
 // addPartitions also gives the subscriptions to the new partitions. Repeating the request completes that step.

@@ -20,6 +20,10 @@ var storedNames = map[string]string{
 	"@é": "pulsar.public.default._x40_xC3_xA9", "non-persistent://a/b/c": "pulsar._x.a.b.c",
 	"_x/a/b.c": "pulsar._x5Fx.a.b.c", "non-persistent://a": "",
 	"": "", "a/b": "", "a/b/c/d": "", "persistent://a": "", "@a@/b/c": "",
+	strings.Repeat("x", 249): strings.Repeat("x", 249),
+	strings.Repeat("x", 250): strings.Repeat("x", 216) + "-086d4a1c293bde318dc1fec9a21b9d82",
+	strings.Repeat("é", 40): "pulsar.public.default." + strings.Repeat("_xC3_xA9", 24) +
+		"-84fe2e03d50dd3a18b630669d7d5e361",
 }
 
 func TestStoredNames(t *testing.T) {
@@ -43,7 +47,7 @@ func FuzzNames(f *testing.F) {
 		again, _ := ParseTopic(n.String())
 		topic := n.stored()
 		found, ok := nameOf(topic)
-		if again != n || !ok || found != n.At(-1) || strings.Trim(topic, legal) != "" {
+		if again != n || !ok || found != n.abbreviated().At(-1) || strings.Trim(topic, legal) != "" {
 			t.Fatalf("%v is stored as %q, and returns as %v", n, topic, found)
 		}
 	})

@@ -75,12 +75,14 @@ func (n Name) At(partition int32) Name {
 }
 
 // stored returns the name that other protocols use for the whole topic. Different topics have different names.
-func (n Name) stored() string {
+func (n Name) stored() string { return n.abbreviated().spelledOut() }
+
+func (n Name) spelledOut() string {
 	return topicname.Pulsar{Tenant: n.Tenant, Namespace: n.Namespace, Local: n.Local,
 		NonPersistent: n.NonPersistent}.Topic()
 }
 
-// nameOf is the inverse of Name.stored. It returns false for a topic that Pulsar's clients cannot name.
+// nameOf is the inverse of Name.spelledOut. It returns false for a topic that Pulsar's clients cannot name.
 func nameOf(topic string) (Name, bool) {
 	n, ok := topicname.PulsarOf(topic)
 	return Name{n.Tenant, n.Namespace, n.Local, -1, n.NonPersistent}, ok

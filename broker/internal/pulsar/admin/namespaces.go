@@ -136,6 +136,7 @@ func (ns *Namespace) Names(stored []string) (names []Name) {
 	for _, name := range stored {
 		key, topic := tenancy.Split(name)
 		if n, ok := nameOf(topic); ok && key == ns.key && n.Tenant == ns.prefix && n.Namespace == ns.name {
+			n = n.expanded(ns.service.host.LocalCatalog(), name)
 			n.Tenant = ns.tenant
 			names = append(names, n)
 		}

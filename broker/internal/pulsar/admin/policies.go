@@ -27,6 +27,8 @@ type topicObject struct {
 	Partitioned bool `json:"partitioned,omitempty"`
 	// Foreign marks a topic that another protocol has created.
 	Foreign bool `json:"foreign,omitempty"`
+	// LongName is the local name of a topic that is stored under an abbreviation.
+	LongName string `json:"long_name,omitempty"`
 	Policies
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // batchBytes is the default of Service.BatchBytes. It leaves room to unpack Pulsar's largest batch, of 5 MiB.
@@ -28,10 +29,11 @@ type Topic struct {
 	// Own are the topic's policies, and Applied adds those of its namespace.
 	Own, Applied Policies
 
-	ns      *Namespace
-	id      [16]byte
-	version uint64 // of the topicObject
-	foreign bool   // see topicObject
+	ns       *Namespace
+	id       [16]byte
+	version  uint64 // of the topicObject
+	foreign  bool   // see topicObject
+	longName string // see topicObject
 }
 
 // Resolve finds a topic. With create, it creates a missing one if the namespace allows that.
@@ -44,7 +46,7 @@ func (s *Service) Resolve(ctx context.Context, b api.Broker, n Name, create bool
 	if !Missing(err) {
 		return t, err
 	}
-	auto := valueOr(ns.Policies.AutoCreation, AutoCreation{Allow: b.AutoCreateTopics()})
+	auto := ns.autoCreation()
 	if create && auto.Allow && n.Partition < auto.Partitions {
 		err := ns.CreateTopic(ctx, n.At(-1), auto.Partitions, nil)
 		if err != nil && api.CodeOf(err) != api.CodeTopicAlreadyExists {
@@ -98,7 +100,8 @@ func (ns *Namespace) find(n Name) (Topic, error) {
 	partitions := found[0].Partitions
 	e, err := ns.topicObject(n)
 	t := Topic{TopicPartition: tp, Name: n, Own: e.Value.Policies, Applied: applied(e, ns.Policies),
-		ns: ns, id: found[0].ID, version: e.Version, foreign: e.Version == 0 || e.Value.Foreign}
+		ns: ns, id: found[0].ID, version: e.Version, foreign: e.Version == 0 || e.Value.Foreign,
+		longName: e.Value.LongName}
 	if n.NonPersistent {
 		t.Applied.Deduplicate = nil
 	}
@@ -138,6 +141,12 @@ func (s *Service) Topics(ctx context.Context, b api.Broker, tenant, namespace st
 
 // CreateTopic creates a topic, which is not partitioned if partitions is 0. CodeTopicAlreadyExists.
 func (ns *Namespace) CreateTopic(ctx context.Context, n Name, partitions int32, properties map[string]string) error {
+	return ns.createTopic(ctx, n, partitions, properties, false)
+}
+
+func (ns *Namespace) createTopic(
+	ctx context.Context, n Name, partitions int32, properties map[string]string, validateOnly bool,
+) error {
 	if n.Partition >= 0 {
 		return api.Errorf(api.CodeInvalidTopic, "a topic's name cannot end in %sN", partitionSuffix)
 	}
@@ -150,10 +159,21 @@ func (ns *Namespace) CreateTopic(ctx context.Context, n Name, partitions int32, 
 	} else {
 		settings["segment.bytes"] = strconv.Itoa(nonPersistentSegmentBytes)
 	}
-	object := topicObject{Partitioned: partitions > 0, Policies: Policies{Properties: properties}}
+	object := topicObject{Partitioned: partitions > 0, LongName: ns.longName(n)}
+	object.Properties = properties
+	if object.LongName != "" {
+		level, err := ns.service.host.Level(feature.PulsarCreation, api.CodeControllerNotAvailable)
+		if err != nil {
+			return err
+		}
+		if level < feature.PulsarCreation {
+			return api.Errorf(api.CodeInvalidTopic, "a name of this length needs feature level %d: upgrade all brokers",
+				feature.PulsarCreation)
+		}
+	}
 	_, err := ns.broker.CreateTopic(ctx, api.CreateTopicRequest{
 		Name: ns.visited.Qualify(ns.topic(n)), Partitions: max(partitions, 1), Settings: settings, AllowCollision: true,
-		Objects: []api.ObjectWrite{topicObjects.Put("", object)},
+		Objects: []api.ObjectWrite{topicObjects.Put("", object)}, ValidateOnly: validateOnly,
 	})
 	return err
 }
@@ -184,8 +204,8 @@ func (t *Topic) SetPolicies(ctx context.Context, p Policies) error {
 	if err := t.ns.service.checkPolicies(p); err != nil {
 		return err
 	}
-	req := api.AlterTopicRequest{Name: t.Topic,
-		Objects: []api.ObjectWrite{topicObjects.Put("", topicObject{t.Partitions > 0, t.foreign, p}).If(t.version)}}
+	object := topicObject{Partitioned: t.Partitions > 0, Foreign: t.foreign, LongName: t.longName, Policies: p}
+	req := api.AlterTopicRequest{Name: t.Topic, Objects: []api.ObjectWrite{topicObjects.Put("", object).If(t.version)}}
 	if p.Retention != t.Own.Retention {
 		if !t.foreign {
 			p = p.inherit(t.ns.Policies)

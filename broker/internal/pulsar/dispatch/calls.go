@@ -30,6 +30,7 @@ func (c *call[Req]) Header(f *calls.Fields) { calls.TopicPartition(f, &c.tp) }
 func (c *call[Req]) Body() any              { return &c.req }
 
 func (s *Service) handleCalls() {
+	methodExpected.Handle(s.route.Peers, route.Coded(s.route, s.onExpected))
 	handle(s, methodAlter, func(l *leader, ctx context.Context, req pulsar.AlterRequest) (struct{}, error) {
 		return struct{}{}, l.alter(ctx, req, nil)
 	})

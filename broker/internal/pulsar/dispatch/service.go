@@ -30,6 +30,8 @@ type Service struct {
 	budget            int64
 	outboxes, tracked atomic.Int64
 
+	expected expectedTopics
+
 	delayedMax int
 	pageWrites atomic.Int64
 

@@ -53,7 +53,10 @@ func (m *Module) Open(h *module.Host) {
 }
 
 // Start begins to enforce the policies. A partition's dispatcher starts with its first request.
-func (m *Module) Start() { m.runWhenReady("Pulsar policies", m.service.Enforce) }
+func (m *Module) Start() {
+	m.runWhenReady("Pulsar policies", m.service.Enforce)
+	m.runWhenReady("expected Pulsar topics", m.service.PruneExpected)
+}
 
 // Flush does nothing, because the module keeps nothing outside the leaders of partitions.
 func (*Module) Flush(context.Context) {}

@@ -61,6 +61,7 @@ func TestCluster(t *testing.T) {
 		"lookups": lookups, "Kafka": kafkaBothWays, "refused sends": refusedSends, "malformed": malformed,
 		"access modes": accessModes, "consumer": consumerCommands, "schemas": schemaCommands,
 		"refusals by client": refusalsByClient, "lost refusal": lostRefusal, "redirects": redirects,
+		"automatic creation": automaticCreation,
 	} {
 		wg.Go(func() { t.Run(name, func(t *testing.T) { test(cluster{t, c.brokers}) }) })
 	}
@@ -96,6 +97,22 @@ func redirects(c cluster) {
 		equal(c, ask("Pulsar-Go-v0.21.0", found.Authoritative).Outcome, wire.LookupConnect)
 		equal(c, ask("Pulsar-Java-v4.0.0", false).Outcome, wire.LookupConnect)
 	}
+}
+
+// automaticCreation has a client ask one broker for the partitions, and another for the leader.
+func automaticCreation(c cluster) {
+	at := func(id api.BrokerID) *peer { return dial(c, c.brokers.Broker(id).Addr("pulsar"), nil).connect("", "") }
+	topic := full("automatic")
+	exists := func() bool {
+		return expect[wire.PartitionsResponse](at(1).send(&wire.Partitions{Topic: topic, CreateTopic: new(false)})).Code == nil
+	}
+	equal(c, *expect[wire.PartitionsResponse](at(1).send(&wire.Partitions{Topic: topic})), wire.PartitionsResponse{})
+	equal(c, exists(), false)
+	expect[wire.LookupResponse](at(2).send(&wire.Lookup{Topic: topic}))
+	equal(c, exists(), true)
+	must(c, c.any().DeleteTopic(c.Context(), api.DeleteTopicRequest{Name: "automatic"}))
+	expect[wire.LookupResponse](at(2).send(&wire.Lookup{Topic: topic}))
+	equal(c, exists(), false)
 }
 
 func lookups(c cluster) {
