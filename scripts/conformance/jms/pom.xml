@@ -30,6 +30,17 @@
       <artifactId>activemq-kahadb-store</artifactId>
       <version>6.3.3</version>
     </dependency>
+    <!-- ActiveMQ needs these two for STOMP's header "transformation". -->
+    <dependency>
+      <groupId>com.thoughtworks.xstream</groupId>
+      <artifactId>xstream</artifactId>
+      <version>1.4.21</version>
+    </dependency>
+    <dependency>
+      <groupId>org.codehaus.jettison</groupId>
+      <artifactId>jettison</artifactId>
+      <version>1.5.7</version>
+    </dependency>
     <dependency>
       <groupId>org.apache.qpid</groupId>
       <artifactId>qpid-jms-client</artifactId>

@@ -190,8 +190,19 @@ public class Clients {
           producer.setDeliveryDelay(Long.parseLong(o.get("delivery-delay")));
         }
         int mode = "false".equals(o.get("persistent")) ? DeliveryMode.NON_PERSISTENT : DeliveryMode.PERSISTENT;
-        producer.send(m, mode, Integer.parseInt(o.getOrDefault("priority", "4")),
-            Long.parseLong(o.getOrDefault("ttl", "0")));
+        int priority = Integer.parseInt(o.getOrDefault("priority", "4"));
+        long ttl = Long.parseLong(o.getOrDefault("ttl", "0"));
+        if (!o.containsKey("async") || connection instanceof ActiveMQConnection) {
+          producer.send(m, mode, priority, ttl);
+          return;
+        }
+        producer.send(m, mode, priority, ttl, new CompletionListener() {
+          public void onCompletion(Message sent) {}
+
+          public void onException(Message sent, Exception e) {
+            failures.add(e.getClass().getSimpleName());
+          }
+        });
       }
     }
 
@@ -210,6 +221,10 @@ public class Clients {
       boolean noLocal = o.containsKey("nolocal");
       if (o.containsKey("browse")) {
         browsers.put(name, session.createBrowser((jakarta.jms.Queue) from, selector));
+      } else if (o.containsKey("shared") && o.containsKey("volatile")) {
+        consumers.put(name, session.createSharedConsumer((Topic) from, o.get("shared"), selector));
+      } else if (o.containsKey("shared")) {
+        consumers.put(name, session.createSharedDurableConsumer((Topic) from, o.get("shared"), selector));
       } else if (o.containsKey("durable")) {
         consumers.put(name, session.createDurableSubscriber((Topic) from, o.get("durable"), selector, noLocal));
       } else {

@@ -168,7 +168,11 @@ func (c *amqpClient) send(ctx context.Context, verb string, o options, got *amqp
 		m.Annotations, m.ApplicationProperties = got.Annotations, got.ApplicationProperties
 		m.Value, m.Data = got.Value, got.Data
 	}
-	sender, err := c.session.NewSender(ctx, to, nil)
+	link := &amqp.SenderOptions{}
+	if o["async"] != "" {
+		link.SettlementMode = amqp.SenderSettleModeSettled.Ptr()
+	}
+	sender, err := c.session.NewSender(ctx, to, link)
 	if err != nil {
 		return err
 	}
@@ -234,7 +238,12 @@ func (c *amqpClient) consume(ctx context.Context, o options) error {
 		return err
 	}
 	link := &amqp.ReceiverOptions{Credit: int32(o.number("prefetch", 100)), Name: o["durable"]}
-	if o["durable"] != "" {
+	durable := o["durable"] != ""
+	if o["shared"] != "" {
+		link.Name, link.SourceCapabilities = o["shared"], []string{"shared", "global"}
+		durable = o["volatile"] == ""
+	}
+	if durable {
 		link.SourceDurability, link.SourceExpiryPolicy = amqp.DurabilityUnsettledState, amqp.ExpiryPolicyNever
 	}
 	if o["browse"] != "" {
@@ -252,7 +261,7 @@ func (c *amqpClient) consume(ctx context.Context, o options) error {
 	if o["second"] != "" {
 		link.SettlementMode = amqp.ReceiverSettleModeSecond.Ptr()
 	}
-	r := &amqpReceiver{durable: o["durable"] != ""}
+	r := &amqpReceiver{durable: durable}
 	r.session, err = c.conn.NewSession(ctx, nil)
 	if err == nil {
 		r.Receiver, err = r.session.NewReceiver(ctx, from, link)

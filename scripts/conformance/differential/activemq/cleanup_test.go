@@ -15,6 +15,7 @@ import (
 type leftovers struct {
 	destinations  map[string]bool
 	subscriptions map[[2]string]bool // client ID and name
+	shared        map[string]bool
 }
 
 func (l leftovers) note(list string) {
@@ -31,6 +32,12 @@ func (l leftovers) note(list string) {
 func (l leftovers) delete(ctx context.Context, server *harness.Server) {
 	for s := range l.subscriptions {
 		_ = administer(ctx, server, s[0], func(c *openwire.Conn) []byte { return c.Unsubscribe(s[0], s[1]) })
+	}
+	for name := range l.shared {
+		if c, err := connectSTOMP(ctx, server.Addr("stomp", 0), options{}); err == nil {
+			_ = c.do(ctx, "cancel", options{"consumer": name, "h.durable": "true"}, nil)
+			_ = c.do(ctx, "close", options{}, nil)
+		}
 	}
 	for address := range l.destinations {
 		_ = destroy(ctx, server, address)

@@ -343,8 +343,17 @@
   page: stomp.md
   subject: Map and stream messages
   real: Without the header `transformation`, the body is empty.
-  flotilla: The body is JSON.
+  flotilla: The body is JSON, or has the transformation with which it was sent.
   reason: A STOMP client can read the body without a further header.
+
+- id: object-transformation
+  page: stomp.md
+  subject: >-
+    `transformation` to or from an object message
+  real: The body is converted if the broker has the object's Java class, and trusts its package.
+  flotilla: The body stays as it is, and the message has the header `transformation-error`.
+  reason: The broker runs no Java classes, and never decodes a serialised object.
+  clients: transformations/objects
 
 - id: verbatim-headers
   page: stomp.md

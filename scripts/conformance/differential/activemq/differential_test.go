@@ -33,7 +33,9 @@ func javaCommand(t *testing.T, args ...string) *exec.Cmd {
 	libraries := filepath.Join(harness.Package(t, "activemq"), "*")
 	return exec.Command("java", append([]string{
 		"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx512m", "-Dactivemq.idgenerator.hostname=localhost",
-		"-Dactivemq.idgenerator.localport=1", "-Dorg.apache.activemq.SERIALIZABLE_PACKAGES=java.lang", "-cp", libraries,
+		"-Dactivemq.idgenerator.localport=1",
+		"-Dorg.apache.activemq.SERIALIZABLE_PACKAGES=java.lang,org.fusesource.hawtbuf,com.thoughtworks.xstream.mapper",
+		"-cp", libraries,
 	}, args...)...)
 }
 

@@ -60,7 +60,12 @@ func (g *generator) addressing() {
 	paths := [][]string{g.path(vocabulary), g.path(vocabulary), g.path(vocabulary), g.path(vocabulary)}
 	consume := func() (name string) {
 		name = g.next("k")
-		g.add("consume", subscriber.name, name, address(g.patternFor(harness.Pick(g.Rand, paths...))), "sorted=true",
+		path := harness.Pick(g.Rand, paths...)
+		from := address(g.patternFor(path))
+		for range harness.Pick(g.Rand, 0, 0, 1, 2) { // the parts of a composite destination, which often overlap
+			from += "," + address(harness.Pick(g.Rand, path, g.patternFor(path), g.patternFor(paths[0])))
+		}
+		g.add("consume", subscriber.name, name, from, when(root == "queue://$", "sorted=true"),
 			g.sometimes(5, "query=consumer.dispatchAsync=false"))
 		return name
 	}

@@ -25,7 +25,7 @@ func (g *generator) consume() {
 	p := g.pickPeer(g.amqpReceives)
 	r := &receiver{peer: p, name: g.next("k"), from: harness.Pick(g.Rand, queue1, queue1, queue1, queue2, bothQueues,
 		queue1+","+queue2, virtualQueue, topic1, topic1, "topic://$.t.*", "topic://$.t.>", virtualTopic,
-		topic1+","+topic2)}
+		topic1+","+topic2, topic1+",topic://$.t.>")}
 	words := []string{g.sometimes(3, g.grammar(p).option())}
 	r.selective = words[0] != ""
 	if strings.HasPrefix(r.from, "topic:") {

@@ -57,7 +57,8 @@ type receiver struct {
 
 func generate(random *rand.Rand) harness.Scenario {
 	g := &generator{Rand: random, priorities: random.IntN(3) == 0, transient: random.IntN(6) == 0}
-	harness.Pick(random, g.mixed, g.mixed, g.mixed, g.mixed, g.filtering, g.addressing)()
+	harness.Pick(random, g.mixed, g.mixed, g.mixed, g.mixed, g.mixed, g.filtering, g.addressing, g.pipelining,
+		g.sharing)()
 	g.rename()
 	return harness.Scenario{Steps: g.steps}
 }

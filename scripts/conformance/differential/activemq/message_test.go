@@ -27,7 +27,7 @@ var (
 	// varying are the fields whose values differ from run to run, or are the wording of an error.
 	varying = []string{
 		"id", "timestamp", "p.scheduledJobId", "p.originalExpiration",
-		"a.x-opt-delivery-time", "header-ttl",
+		"a.x-opt-delivery-time", "header-ttl", "p.transformation-error",
 	}
 	// oneSided matches the fields that one server adds to many messages. They are the kept differences
 	// death-properties, stomp-group-headers, message-type-annotation and transformer-properties.

@@ -21,13 +21,15 @@ import (
 //	                      stay (stomp), convert (has ActiveMQ convert AMQP messages for other protocols)
 //	close C, drop C       disconnects in order, or cuts the socket (amqp and stomp)
 //	send C DEST BODY      persistent, priority, ttl, group, seq, correlation, type, reply, kind, delivery-delay,
-//	                      p.NAME=[TYPE:]VALUE, h.HEADER (stomp), bare (amqp)
+//	                      p.NAME=[TYPE:]VALUE, h.HEADER (stomp), bare (amqp); async sends without a receipt (stomp),
+//	                      settled (amqp), or with a CompletionListener (qpid)
 //	reply K BODY NEW      sends NEW to the reply address of a message that K has received
 //	forward K BODY DEST   sends a message that K has received
 //	consume C K DEST      selector, durable=NAME, nolocal, exclusive, priority, prefetch, browse, h.HEADER (stomp);
 //	                      sorted lists by body, where several queues feed K; all shows the fields that only one
 //	                      server has; uncounted hides redelivery flags and counts; brief shows only bodies, and
-//	                      kinds only their types; query follows a question mark in the name
+//	                      kinds only their types; query follows a question mark in the name; shared=NAME joins a
+//	                      shared subscription (see share), which is durable unless it is volatile
 //	receive               lists what has arrived at each consumer, and the errors that connections have got
 //	ack K BODY            also reject (amqp and stomp), release and modify (amqp)
 //	cancel K
@@ -81,7 +83,8 @@ type session struct {
 func newSession(server *harness.Server, namespace string, java func() (*jvm, error)) *session {
 	return &session{
 		server: server, namespace: namespace, java: java, connections: map[string]*connection{},
-		consumers: map[string]*consumer{}, created: leftovers{map[string]bool{}, map[[2]string]bool{}},
+		consumers: map[string]*consumer{},
+		created:   leftovers{map[string]bool{}, map[[2]string]bool{}, map[string]bool{}},
 	}
 }
 
@@ -176,6 +179,9 @@ func (s *session) consume(ctx context.Context, c *connection, step harness.Step,
 	if s.consumers[o["consumer"]] != nil {
 		return errUnknown
 	}
+	if o["shared"] != "" {
+		s.share(o)
+	}
 	s.created.note(o["to"])
 	if o["durable"] != "" && c.id != "" {
 		s.created.subscriptions[[2]string{c.id, o["durable"]}] = true
@@ -222,7 +228,10 @@ func (s *session) receive(call harness.Call) []string {
 	arrived, failed := map[string][]string{}, map[string][]string{}
 	return call.Settle(func() (lines []string) {
 		for _, name := range slices.Sorted(maps.Keys(s.consumers)) {
-			arrived[name] = s.poll(call.Context, name, arrived[name])
+			list := cmp.Or(s.consumers[name].options["pool"], name) // the server chooses among the members of a pool
+			arrived[list] = s.poll(call.Context, name, arrived[list])
+		}
+		for _, name := range slices.Sorted(maps.Keys(arrived)) {
 			lines = append(lines, arrived[name]...)
 		}
 		for _, name := range slices.Sorted(maps.Keys(s.connections)) {
@@ -252,14 +261,14 @@ func (s *session) poll(ctx context.Context, name string, lines []string) []strin
 			line = uncounted(line)
 		}
 		if k.options["brief"] != "" {
-			line = name + " " + m.fields["body"]
+			line = cmp.Or(k.options["pool"], name) + " " + m.fields["body"]
 		}
 		if k.options["kinds"] != "" {
 			line = name + " " + cmp.Or(m.fields["kind"], "text")
 		}
 		lines = append(lines, line)
 	}
-	if k.options["sorted"] != "" {
+	if k.options["sorted"] != "" || k.options["pool"] != "" {
 		slices.Sort(lines)
 	}
 	if err != nil {

@@ -166,6 +166,10 @@ func (c *stompClient) do(ctx context.Context, verb string, o options, m *message
 	case "send", "reply":
 		f = stompMessage(cmp.Or(stompAddress(o["to"]), got.Header("reply-to")), o)
 		addHeaders(&f, "transaction", c.transaction())
+		if o["async"] != "" {
+			_, err := c.socket.Write(f.Bytes())
+			return err
+		}
 	case "forward":
 		f.Command, f.Body = "SEND", got.Body
 		addHeaders(&f, "destination", stompAddress(o["to"]), "transaction", c.transaction())
@@ -178,7 +182,8 @@ func (c *stompClient) do(ctx context.Context, verb string, o options, m *message
 		addHeaders(&f, "id", o["consumer"], "destination", stompAddress(o["to"]), "ack", modes[c.options["mode"]],
 			"selector", o["selector"], "activemq.subscriptionName", o["durable"], "activemq.noLocal", o["nolocal"],
 			"activemq.exclusive", o["exclusive"], "activemq.priority", o["priority"], "browser", o["browse"],
-			"activemq.prefetchSize", o["prefetch"], "activemq.retroactive", o["retroactive"])
+			"activemq.prefetchSize", o["prefetch"], "activemq.retroactive", o["retroactive"],
+			"x-queue-name", o["shared"], "durable", when(o["shared"] != "", "true"))
 	case "cancel", "unsubscribe":
 		f.Command = "UNSUBSCRIBE"
 		addHeaders(&f, "id", cmp.Or(o["consumer"], o["name"]), "activemq.subscriptionName", o["name"])

@@ -2,6 +2,7 @@ package harness
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -19,8 +20,17 @@ type runner struct {
 	use sync.RWMutex
 }
 
+var errNoPlugin = errors.New("the real server lacks a plugin")
+
+func (r *runner) lacks(s Scenario) bool {
+	return r.suite.Lacks != nil && r.server.Real && r.suite.Lacks(r.server, s)
+}
+
 // run opens a session, and calls each for the steps in turn until it returns false.
 func (r *runner) run(ctx context.Context, s Scenario, each func(i int, session Session) bool) error {
+	if r.lacks(s) {
+		return errNoPlugin
+	}
 	lock := r.use.RLocker()
 	if s.Exclusive {
 		lock = &r.use

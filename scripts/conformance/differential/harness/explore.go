@@ -19,6 +19,7 @@ const (
 	same    outcome = "same"
 	kept    outcome = "kept difference"
 	differs outcome = "new difference"
+	skipped outcome = "skipped for lack of a plugin"
 	// unstable means that the real server answers differently from run to run, so that nothing can be compared.
 	unstable outcome = "unstable on the real server"
 	// intermittent means that Flotilla differed from a confirmed trace in one run, but not in the next. It fails the test.
@@ -65,6 +66,9 @@ func (e *explorer) once(ctx context.Context, s Scenario, p pace) result {
 
 // confirmed is like once, but repeats the steps up to a difference with longer waits on both servers.
 func (e *explorer) confirmed(ctx context.Context, s Scenario) result {
+	if e.reference.lacks(s) {
+		return result{outcome: skipped}
+	}
 	first := e.once(ctx, s, e.suite.replayPace())
 	if first.err != nil || first.outcome != differs {
 		return first

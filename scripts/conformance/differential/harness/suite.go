@@ -39,6 +39,9 @@ type Suite struct {
 	// Replays reports whether this machine can run a scenario's client without the real server's packages. It is nil if
 	// all clients are written in Go. The other scenarios run only with -real.
 	Replays func(Scenario) bool
+	// Lacks reports whether the real server is without a plugin that a scenario needs. The scenario then keeps its
+	// recorded answers, or is skipped if it is generated. Lacks may be nil.
+	Lacks func(*Server, Scenario) bool
 	// Migrate, if set, tests a move from the real server to Flotilla.
 	Migrate func(t *testing.T, from, to *Server)
 	// GoldenSeeds is how many generated scenarios are kept as golden traces.
@@ -119,6 +122,9 @@ func eachScenario(t *testing.T, suite *Suite, files []traceFile, test func(*test
 func record(t *testing.T, reference *runner, files []traceFile) {
 	handwritten := slices.DeleteFunc(slices.Clone(files), func(f traceFile) bool { return f.path == seedsFile })
 	eachScenario(t, reference.suite, handwritten, func(t *testing.T, _ traceFile, s *Scenario) {
+		if reference.lacks(*s) {
+			t.Skip(errNoPlugin)
+		}
 		if !*updateFlag {
 			if err := reference.reproduce(t.Context(), *s, t.Log); err != nil {
 				t.Errorf("the real server does not give the recorded answer; run with -update: %v", err)

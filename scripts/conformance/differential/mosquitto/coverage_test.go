@@ -35,6 +35,9 @@ func TestSeedsCombineFeatures(t *testing.T) {
 		features []string
 	}{
 		{"publish", append([]string{"alias=", "size=", "count=", "sub-id=", "$x/", "^/", "//", `\xff`}, messageOptions...)},
+		{"acl", []string{"read", "write", "+", "#"}},
+		{"acl", []string{"deny", "own/"}},
+		{"connect", []string{"login=", "will=", "version=4"}},
 		{"connect", will},
 		{"connect", []string{"version=3", "version=4", "level=", "clean=false", "will=", "websocket=", "keep-alive=",
 			"password=", "ack=manual", "after=drop", "after=disconnect"}},

@@ -22,7 +22,6 @@
   real: It is acknowledged and dropped.
   flotilla: The connection is closed. A client that repeats the message is disconnected each time.
   reason: An acknowledgement means that the message is stored, and these versions have no negative one.
-  untested: The servers of the comparison have no ACLs.
   clients: scripts/conformance/mqtt, TestACLDifferences/denied_message
 
 - id: control-topics
@@ -38,7 +37,7 @@
   real: The client connects, and its messages are dropped.
   flotilla: It cannot connect. An open connection ends at a message whose refusal cannot be reported.
   reason: A session takes replicated state, which needs a permission.
-  untested: The servers of the comparison have no ACLs.
+  untested: All users of the comparison have an ACL.
   clients: scripts/conformance/mqtt, TestACLDifferences/user_without_acls
 
 - id: explicit-payload-format
@@ -71,7 +70,6 @@
   real: With `acl_file`, it is granted, and only the permitted messages are delivered.
   flotilla: SUBACK refuses it. One ACL must [cover the whole filter](#security).
   reason: Every protocol checks the permission to read when a consumer subscribes.
-  untested: The servers of the comparison have no ACLs.
   clients: scripts/conformance/mqtt, TestACLDifferences/wide_filter
 
 - id: replaced-options

@@ -49,6 +49,10 @@ type generator struct {
 func generate(random *rand.Rand) harness.Scenario {
 	g := &generator{grammar: grammar{random}, members: map[string]bool{}, retained: map[string]bool{},
 		mayWait: random.IntN(6) == 0}
+	if g.IntN(7) == 0 {
+		g.guarded()
+		return harness.Scenario{Steps: g.steps}
+	}
 	g.allTopics = g.family(8)
 	g.topics = g.allTopics[:5]
 	for i, name := range []string{"a", "b", "c"} {

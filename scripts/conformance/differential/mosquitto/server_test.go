@@ -59,5 +59,6 @@ func startFlotilla(t *testing.T) *harness.Server {
 		server.Facts["tools"] = filepath.Join(harness.Package(t, "mosquitto"), "bin")
 	}
 	harness.Configure(t, server, "--set=mqtt.sys.interval.ms=1000")
+	addSecured(t, server)
 	return server
 }

@@ -23,6 +23,7 @@ type session struct {
 	server    *harness.Server
 	namespace string
 	readers   sync.WaitGroup
+	guarded   guardedMosquitto
 	timedOut  bool // the current step has waited in vain
 
 	mu          sync.Mutex // guards the rest, and the connections
@@ -95,6 +96,8 @@ func (s *session) Do(call harness.Call) []string {
 	switch call.Verb {
 	case "connect":
 		direct = s.connect(call)
+	case "acl":
+		return s.addACL(call)
 	case "tool":
 		direct = s.runTool(call)
 	case "statistics":
@@ -180,6 +183,7 @@ func (s *session) Close() {
 		}
 	})
 	s.readers.Wait()
+	s.guarded.stop()
 	for id := range s.clientIDs {
 		s.cleanUp(id)
 	}

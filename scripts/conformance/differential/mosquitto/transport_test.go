@@ -15,6 +15,9 @@ import (
 // dial opens the connection of the step connect. The package of Mosquitto is built without WebSocket, so Flotilla's
 // answers over WebSocket are compared with Mosquitto's over TCP.
 func (s *session) dial(call harness.Call, listener string) (net.Conn, error) {
+	if call.Option("login") != "" {
+		return s.dialSecured(call)
+	}
 	addr := s.server.Addr(listener, call.Int("broker", 0))
 	if call.Bool("websocket") && !s.server.Real {
 		return mqtt.NewWebsocket("ws://"+addr+"/mqtt", nil, cleanupTimeout, nil, nil)
@@ -27,7 +30,7 @@ func closeWrite(socket net.Conn) {
 	if web, ok := socket.(interface{ NetConn() net.Conn }); ok {
 		socket = web.NetConn()
 	}
-	_ = socket.(*net.TCPConn).CloseWrite()
+	_ = socket.(interface{ CloseWrite() error }).CloseWrite()
 }
 
 func closedByServer(err error) bool {

@@ -59,6 +59,7 @@ func (s *session) messageProperties(step harness.Step, prefix string) *packets.P
 //	response-info, method, user       the fields and properties of CONNECT
 //	will=TOPIC, will-payload, will-size, will-qos, will-retain, will-delay, and will- with each message property
 //	broker=N, server=defaults         where to connect
+//	login=USER                        connects to a server with ACLs; see addACL
 //	websocket=true                    see dial
 //	after=drop|disconnect             ends the earlier connection, and does not wait for the server to notice
 //	ack=manual                        withholds the answers to deliveries until the step ack
@@ -79,6 +80,10 @@ func (s *session) connect(call harness.Call) []string {
 		version: call.Int("version", 5), statistics: map[string]bool{}, unreleased: map[uint16]bool{}}
 	s.locked(func() {
 		p := s.connectPacket(call.Step, c.version)
+		if name := call.Option("login"); name != "" {
+			p.Username, p.Password = name, []byte(password)
+			p.UsernameFlag, p.PasswordFlag = true, true
+		}
 		c.delivered = s.clientIDs[p.ClientID]
 		if c.delivered == nil || p.CleanStart {
 			c.delivered = map[uint16]string{}

@@ -25,7 +25,8 @@ var (
 	limitedFeatures = []string{"ack .*txn=", "abort ", "consumer .*compacted=true", "peek ", "stats ", "admits ",
 		"later ", "producer .*mode=wait", "consumer .*any-order=true", "consumer .*index-acks=true",
 		"write .*mode=fence", "write .*epoch=", "namespace POST messageTTL", "topic POST .*messageTTL",
-		"topic POST .*producer_exception", "namespace POST .*producer_request_hold"}
+		"topic POST .*producer_exception", "namespace POST .*producer_request_hold", "partitions ",
+		"topic POST .*message_age.*eviction", "namespace POST .*message_age.*producer_", "producer .*(%E5%90%8D){25}"}
 )
 
 func TestSeedsCombineTheFeatures(t *testing.T) {

@@ -73,13 +73,10 @@
 
 - id: creation-at-lookup
   page: pulsar.md
-  subject: Asking for the partitions of a missing topic, if automatic creation is on
-  real: A non-partitioned topic is created only by its first producer or consumer.
-  flotilla: The request creates it, so an explicit creation afterwards gets status 409. Create the topic first.
-  reason: >-
-    A leader is elected only after the creation, so a lookup before it can only guess the
-    broker, and the first producer would often get `ServiceNotReady`, which the Go client does not retry.
-  clients: applications/creation-after-asking-for-partitions
+  subject: Looking up a missing non-partitioned topic within a minute of asking for its partitions
+  real: The producer or consumer that follows the lookup creates the topic.
+  flotilla: The lookup creates it. Neither request does so alone.
+  reason: Only an existing topic has a leader that the lookup can name.
 
 - id: frozen-consumers
   page: pulsar.md
@@ -167,14 +164,6 @@
   real: The deletion takes a version number, and earlier versions cannot be read.
   flotilla: The deletion takes no number, and earlier versions stay readable by theirs.
   reason: Consumers can still decode the stored messages.
-
-- id: long-names
-  page: pulsar.md
-  subject: A topic whose [stored name](pulsar-admin.md#names) exceeds 249 bytes. A Chinese character takes 12 of them
-  real: It is created.
-  flotilla: Clients get `InvalidTopicName`.
-  reason: Every topic also has a name that is valid in Kafka's protocol.
-  clients: applications/long-topic-names
 
 - id: encrypted-index-acks
   page: pulsar.md

@@ -28,23 +28,15 @@ func (g *generator) expire() {
 // exceedQuota passes a size limit by far, because the servers store a message with different sizes.
 func (g *generator) exceedQuota() {
 	g.closeAll()
-	produce := func() string {
-		label := g.label("p")
-		g.step("producer", label, g.part(), g.encryption, g.schema, g.broker())
-		return label
-	}
 	g.readAll()
-	first := produce()
+	first := g.produce()
 	g.step("send", first, g.label("m"), "size=400000")
 	g.step("close", first)
-	verb, path := "namespace", "backlogQuota"
-	if g.oneIn(2) {
-		verb, path = "topic", g.topic+"/backlogQuota"
-	}
+	verb, path := g.quotaPath()
 	policy := g.pick("producer_exception", "producer_request_hold")
 	g.step(verb, "POST", path, "body={'limitSize':200000,'limitTime':-1,'policy':'"+policy+"'}", g.broker())
 	g.step("wait", "1500ms")
-	produce()
+	g.produce()
 	if g.oneIn(2) || g.deadLetters { // retry leaves subscriptions of its own
 		g.step(verb, "DELETE", path, g.broker())
 	} else {
@@ -53,5 +45,39 @@ func (g *generator) exceedQuota() {
 		}
 	}
 	g.step("wait", "1500ms")
-	produce()
+	g.produce()
+}
+
+// exceedAgeQuota sets a limit on the age of the backlog that all messages have exceeded.
+func (g *generator) exceedAgeQuota() {
+	const byAge = "query=backlogQuotaType=message_age"
+	g.closeAll()
+	g.readAll()
+	first := g.produce()
+	g.step("send", first, g.label("m"))
+	g.step("close", first)
+	verb, path := g.quotaPath()
+	policy := g.pick("producer_exception", "producer_request_hold", "consumer_backlog_eviction")
+	g.step(verb, "POST", path, byAge, "body={'limitSize':-1,'limitTime':1,'policy':'"+policy+"'}", g.broker())
+	g.step("wait", "4s")
+	g.produce()
+	g.readAll()
+	g.step(verb, "DELETE", path, byAge, g.broker())
+	g.step("wait", "1500ms")
+	g.produce()
+}
+
+// produce opens a producer of the first partition.
+func (g *generator) produce() (label string) {
+	label = g.label("p")
+	g.step("producer", label, g.part(), g.encryption, g.schema, g.broker())
+	return label
+}
+
+// quotaPath addresses the quotas of the namespace or of the topic.
+func (g *generator) quotaPath() (verb, path string) {
+	if g.oneIn(2) {
+		return "topic", g.topic + "/backlogQuota"
+	}
+	return "namespace", "backlogQuota"
 }

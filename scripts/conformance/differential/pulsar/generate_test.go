@@ -58,6 +58,8 @@ func (g *generator) messageScenario(length int) harness.Scenario {
 		g.expire()
 	case g.oneIn(5):
 		g.exceedQuota()
+	case g.oneIn(4) && !g.transactions: // expiry-gaps
+		g.exceedAgeQuota()
 	case g.oneIn(2) && !g.hasChunks && g.encryption == "": // opaque-compaction
 		g.compact()
 	}
@@ -124,6 +126,9 @@ func (g *generator) label(prefix string) string {
 
 func (g *generator) createTopic() {
 	g.partitions, g.durable = harness.Pick(g.random, 0, 0, 0, 1, 2), map[string]bool{}
+	if g.oneIn(4) {
+		g.step("partitions", g.topic, g.broker())
+	}
 	if g.partitions == 0 {
 		g.step("topic", "PUT", g.topic, g.broker())
 	} else {

@@ -46,6 +46,7 @@ func (s *script) name(mark string, fragments ...string) string {
 // topicName may have any character but a slash. The Go client cannot parse a name with "-partition-" inside.
 func (s *script) topicName(mark string) string {
 	name := s.name(mark, "_x", "_x2E", "__", "pulsar.", ".", "%41", "+", "-DLQ", "-value", "-partitions", "@")
+	name += s.sometimes(8, escaped(strings.Repeat("名", 25))) // too long for a name in Kafka's protocol
 	return strings.ReplaceAll(name, "%2F", "")
 }
 

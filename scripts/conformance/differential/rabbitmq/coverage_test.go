@@ -8,7 +8,7 @@ import (
 )
 
 // Each feature is a regular expression for the text of a scenario. Together they are what the manual lists under
-// Mapping, but for x-delayed-message and the features of connections, which no generated scenario has.
+// Mapping, but for the features of connections, which no generated scenario has.
 var (
 	sending = []string{
 		`\npublish .* mandatory=true`, `\ntx select .*\npublish `, `\nhttp POST exchanges/`, `\nreply `, ` h\.CC=`,
@@ -16,7 +16,7 @@ var (
 	}
 	routing = []string{
 		` direct`, ` fanout`, ` topic`, ` headers`, ` x-consistent-hash`, ` x-local-random`, ` to=exchange`,
-		` arg\.alternate-exchange=`, `\npolicy p "?\^\(\?!`,
+		` arg\.alternate-exchange=`, ` h\.x-delay=1500`, `\npolicy p "?\^\(\?!`,
 	}
 	receiving = []string{
 		`\nconsume "?q`, `\nconsume .* exclusive=true`, `\nget `, `\nhttp POST queues/`, `\nreject`, `\nnack`,

@@ -48,7 +48,7 @@
     `x-max-priority` on a quorum queue, `x-delivery-limit` on a classic queue
   real: A new queue gets 406.
   flotilla: Both arguments work on both types.
-  reason: Applications of earlier releases use them.
+  reason: Both types have the same storage, and applications may rely on either argument.
 
 - id: undefined-type
   page: rabbitmq.md
@@ -65,13 +65,14 @@
   flotilla: It works with all types. Each consumer reserves up to the whole limit from its queue.
   reason: All types have the same consumers, and Celery sets this limit.
 
-- id: raised-prefetch
+- id: celery-prefetch
   page: rabbitmq.md
-  subject: Raising the prefetch limit
+  subject: Raising the prefetch limit with py-amqp
   real: >-
-    `basic.qos` applies only to later consumers.
+    Without `global`, `basic.qos` applies only to later consumers.
   flotilla: If no `basic.consume` follows within a second, it also raises the limit of the channel's running consumers.
-  reason: The specification says so, and Celery needs it for scheduled tasks.
+  reason: Celery needs that for scheduled tasks, and sets `global` only for a server whose `product` is `RabbitMQ`.
+  untested: Scenarios use amqp091-go. TestCelery in scripts/conformance/amqp covers it.
 
 - id: consumer-timeout
   page: rabbitmq.md
@@ -80,7 +81,7 @@
   flotilla: >-
     There is none by default, or with 0, so a stuck consumer keeps its messages. Set `x-consumer-timeout` or the policy
     key `consumer-timeout`.
-  reason: Earlier releases have no default, and an upgrade must not close the channels of slow consumers.
+  reason: A default would close the channels of slow consumers that rely on having none.
   untested: RabbitMQ checks timeouts once a minute.
   clients: TestAMQPProtocol/consumer_timeout in broker/e2e, with amqp091-go. It sets a timeout.
 
@@ -89,7 +90,7 @@
   subject: Exclusive consumers of a quorum queue
   real: The flag is ignored.
   flotilla: Other consumers get 403. Omit the flag to share the queue.
-  reason: Earlier releases honour the flag, and an upgrade must not let a second consumer take messages out of order.
+  reason: A second consumer would take messages out of order.
   clients: The scenario consuming/exclusive-consumer-quorum, with amqp091-go.
 
 - id: quorum-consumer-count
@@ -179,7 +180,7 @@
   real: It acts as `drop-head`.
   flotilla: >-
     A full queue nacks and dead-letters new messages. A policy with `overflow: drop-head` gives RabbitMQ's behaviour.
-  reason: Earlier releases do so, and an upgrade must not make a queue discard confirmed messages.
+  reason: The queue would otherwise discard confirmed messages.
   clients: The scenario limits/reject-publish-dlx-quorum, with amqp091-go.
 
 - id: new-rejecting-limit
@@ -199,15 +200,13 @@
   reason: Both strategies use one mechanism, which removes a dead letter when it is stored.
   clients: The scenario deadletters/full-target-classic, with amqp091-go.
 
-- id: dead-letter-bcc
+- id: bcc-before-policy
   page: rabbitmq.md
   subject: >-
-    `BCC` keys of a dead letter
+    `BCC` keys of a message that is older than the dead-letter policy of its durable queue
   real: They route the dead letter too.
-  flotilla: >-
-    They are not stored, so a queue that only they reach gets no dead letter. Use `CC` or `x-dead-letter-routing-key`.
-  reason: These keys must stay hidden, and Kafka consumers can read all that is stored with a message.
-  clients: The scenario deadletters/cc-classic, with amqp091-go.
+  flotilla: They do not.
+  reason: Kafka consumers can read all that is stored, so a queue stores these keys only while they can have an effect.
 
 - id: quorum-dead-letter-count
   page: rabbitmq.md
@@ -240,16 +239,20 @@
   flotilla: It chooses among all bound queues, of any type.
   reason: Leaders of durable queues move between brokers. A message must not become unroutable when one has moved.
 
-- id: delayed-messages
+- id: delayed-unroutable
   page: rabbitmq.md
-  subject: Delayed messages
-  real: The plugin keeps them in the exchange, and routes them when they are due.
-  flotilla: >-
-    They are routed when they are published, so bind the queues first. They wait in their queues, count as
-    `messages_delayed` in the management API, and make `if-empty` fail.
-  reason: An exchange stores nothing, so the queues replicate them.
-  untested: RabbitMQ's packages do not include the plugin.
-  clients: TestAMQPProtocol/delayed_messages in broker/e2e, with amqp091-go.
+  subject: A delayed message that is `mandatory`, or whose exchange has an alternate exchange
+  real: It is returned or sent to the alternate exchange at once, and is also routed when it is due.
+  flotilla: It is only routed when it is due.
+  reason: The plugin reports each waiting message as unroutable, which would duplicate it.
+
+- id: delayed-topic
+  page: rabbitmq.md
+  subject: >-
+    `x-delayed-type: topic`
+  real: With the plugin's version 4.2 on RabbitMQ 4.2.5, no binding matches.
+  flotilla: Bindings match as in a `topic` exchange.
+  reason: The messages would be lost.
 
 - id: policy-patterns
   page: rabbitmq.md
@@ -266,15 +269,6 @@
   real: It has QoS 0.
   flotilla: It has QoS 1, unless the subscription has QoS 0.
   reason: The message is replicated whatever its delivery mode, and reaches sessions that are offline.
-
-- id: mqtt-cc
-  page: rabbitmq.md
-  subject: >-
-    `CC` and `BCC` keys of a message to `amq.topic`
-  real: Their MQTT subscribers get the message under the name of the routing key.
-  flotilla: They reach no MQTT subscriber.
-  reason: MQTT subscribers read one stored copy, and select it by its topic.
-  clients: The scenario mqtt/cc, with amqp091-go and Paho.
 
 - id: transaction-deleted-queue
   page: rabbitmq.md

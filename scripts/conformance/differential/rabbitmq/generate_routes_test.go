@@ -19,7 +19,6 @@ type routes struct {
 // object is an exchange or a queue.
 type object struct{ name, kind string }
 
-// The plugin for x-delayed-message is not installed (delayed-messages).
 var (
 	exchangeKinds = []string{"direct", "fanout", "topic", "headers", "x-consistent-hash", "x-local-random"}
 	queueKinds    = map[string][]string{
@@ -47,6 +46,12 @@ func (g *routes) generate() {
 	}
 	for range 12 {
 		harness.Pick(g.Rand, actions...)()
+	}
+	if g.oneIn(2) {
+		g.sendDelayed()
+	}
+	if g.oneIn(4) {
+		g.rejectWithExtraKeys()
 	}
 	g.add("see", "d")
 	for _, q := range g.targets {
@@ -164,6 +169,60 @@ func (g *routes) sendInTransaction() {
 	g.sendOn(on)
 	harness.Pick(g.Rand, g.connect, g.disconnect)()
 	g.add("tx", g.pick("commit", "commit", "commit", "rollback"), on)
+}
+
+// sendDelayed changes the bindings of a delayed-message exchange while a message waits. The exchange has no alternate
+// exchange, and the message is not mandatory (delayed-unroutable).
+func (g *routes) sendDelayed() {
+	key, on := g.pick("a", "b", "a.b"), g.newChannel()
+	binding := func() []string {
+		if g.oneIn(3) {
+			return []string{"later", g.source().name, key, "to=exchange"}
+		}
+		return []string{"later", g.target().name, key}
+	}
+	kind := g.pick("direct", "fanout", "direct", "headers") // delayed-topic
+	g.add("policy", "p")                                    // deletes the policy of matchPolicy
+	g.add("exchange", "later", "x-delayed-message", "x-delayed-type="+kind, g.anywhere())
+	g.add("bind", "amq.direct", "later", key, "to=exchange")
+	g.add("queue", "due", "durable=false")
+	g.add("bind", "later", "due", key)
+	early := binding()
+	g.add("bind", early...)
+	transactional := g.oneIn(4)
+	if transactional {
+		g.add("tx", "select", on)
+	}
+	g.add("within", "1500ms")
+	words := []string{key, g.body(), "to=" + g.pick("later", "later", "amq.direct"), on,
+		"h.x-delay=" + g.pick("1500", "1500", "int64:1500", "int16:1500", "0", "-5")}
+	g.add("publish", append(words, g.properties()...)...)
+	if transactional {
+		g.add("tx", "commit", on)
+	}
+	g.add("bind", binding()...)
+	if g.oneIn(2) {
+		g.add("unbind", early...)
+	}
+	g.add("wait", "1500ms")
+	counted := []string{"due", "d"}
+	for _, q := range g.targets {
+		if q.kind != "stream" {
+			counted = append(counted, q.name)
+		}
+	}
+	g.add("see", counted...)
+	g.add("drain", "due")
+}
+
+// rejectWithExtraKeys has a dead letter find its queue by a key in CC or BCC.
+func (g *routes) rejectWithExtraKeys() {
+	g.add("queue", "first", g.pick("", "durable=false", "x-queue-type=quorum"), "x-dead-letter-exchange=amq.topic",
+		g.maybe(4, "x-dead-letter-routing-key=other"), g.anywhere())
+	g.add("bind", "amq.topic", "d", "extra.*")
+	g.add("publish", "first", g.body(), "h."+g.pick("CC", "BCC", "BCC")+"=[none,extra.a]", g.anywhere())
+	g.add("get", "first")
+	g.add("reject")
 }
 
 func (g *routes) sendOverHTTP() {

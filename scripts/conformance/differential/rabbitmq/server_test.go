@@ -16,12 +16,14 @@ import (
 func TestDifferential(t *testing.T) {
 	harness.Run(t, harness.Suite{
 		Server: "RabbitMQ", StartReal: startRabbitMQ, StartFlotilla: startFlotilla, Open: open, Generate: generate,
-		GoldenSeeds: 24, Parallel: 16, Migrate: importQueues, Explain: explain,
+		GoldenSeeds: 24, Parallel: 16, Migrate: importQueues, Explain: explain, Lacks: lacksDelayPlugin,
 	})
 }
 
 const (
-	plugins = "[rabbitmq_management,rabbitmq_mqtt,rabbitmq_consistent_hash_exchange]."
+	plugins = "rabbitmq_management,rabbitmq_mqtt,rabbitmq_consistent_hash_exchange"
+	// delayPlugin is not part of RabbitMQ's package. It is enabled if somebody has put it into the folder of plugins.
+	delayPlugin = "rabbitmq_delayed_message_exchange"
 	// The management API reports samples. These intervals, in milliseconds, make them less than a second old.
 	advancedConfig = "[{rabbit,[{collect_statistics_interval,400},{quorum_tick_interval,400}]}]."
 	erlangFlags    = "+S 1:1 +sbwt none +sbwtdcpu none +sbwtdio none -kernel inet_dist_use_interface {127,0,0,1}"
@@ -37,8 +39,13 @@ management.tcp.ip = 127.0.0.1
 management.tcp.port = %s
 log.console.level = warning
 `, amqp, mqtt, portOf(http))
+	enabled := plugins
+	if found, _ := filepath.Glob(filepath.Join(bin, "../lib/rabbitmq/plugins", delayPlugin+"*")); found != nil {
+		enabled += "," + delayPlugin
+	}
 	files := map[string]string{
-		"rabbitmq.conf": config, "advanced.config": advancedConfig, "plugins": plugins, ".erlang.cookie": "DIFFERENTIAL",
+		"rabbitmq.conf": config, "advanced.config": advancedConfig, "plugins": "[" + enabled + "].",
+		".erlang.cookie": "DIFFERENTIAL",
 	}
 	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o400); err != nil {
@@ -69,8 +76,14 @@ log.console.level = warning
 	}
 	return &harness.Server{
 		Addrs: map[string][]string{amqpListener: {amqp}, httpListener: {http}, mqttListener: {mqtt}},
-		Facts: map[string]string{"ctl": filepath.Join(bin, "rabbitmqctl"), "env": strings.Join(env, "\n")},
+		Facts: map[string]string{
+			"ctl": filepath.Join(bin, "rabbitmqctl"), "env": strings.Join(env, "\n"), "plugins": enabled,
+		},
 	}
+}
+
+func lacksDelayPlugin(server *harness.Server, s harness.Scenario) bool {
+	return strings.Contains(s.String(), " x-delayed-message") && !strings.Contains(server.Facts["plugins"], delayPlugin)
 }
 
 func portOf(addr string) string {
