@@ -111,6 +111,9 @@ var kinds = []kind{
 	{"upsert-table", feature.TableUpserts, writeUpsertTable, checkUpsertTable},
 	{"reconverted-table", feature.TableUpserts, writeReconvertedTable, checkReconvertedTable},
 	{"resumed", feature.ResumedProducers, writeResumed, checkResumed},
+	{"delayed", feature.DelayedRouting, writeDelayed, checkDelayed},
+	{"extra-keys", feature.ExtraRoutingKeys, writeExtraKeys, checkExtraKeys},
+	{"long-name", feature.PulsarCreation, writeLongName, checkLongName},
 	{"backup", feature.Backup, writeBackup, checkBackup}, // last, so that it holds all other kinds
 }
 

@@ -46,6 +46,9 @@ func askPulsar[T any](c pulsarConsumer, frame []byte) (*T, []byte) {
 	b := make([]byte, size)
 	try(io.ReadFull(c.conn, b)).must(c)
 	command, content, err := wire.Decode(b)
+	if _, pinged := command.(*wire.Ping); pinged {
+		return askPulsar[T](c, wire.Append(nil, &wire.Pong{}))
+	}
 	got, is := command.(*T)
 	if err != nil || !is {
 		c.Fatalf("got %T %+[1]v (%v), want %T", command, err, got)

@@ -51,6 +51,14 @@ func checkNamespaces(s *session, name string) {
 	s.pulsarAdmin("POST", "schemas/public/"+name+"/a:b/version", `{"type":"INT32"}`, `"version":0`)
 }
 
+func writeLongName(s *session, name string) {
+	s.pulsarAdmin("PUT", "persistent/public/default/"+strings.Repeat(name, 30), "", "")
+}
+
+func checkLongName(s *session, name string) {
+	s.pulsarAdmin("GET", "persistent/public/default", "", strings.Repeat(name, 30))
+}
+
 func TestNamespacesSurviveRestarts(t *testing.T) {
 	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
 		ok(t, cfg.SetOption("pulsar-http-addr", "127.0.0.1:0"))
