@@ -148,6 +148,7 @@ func (b *Broker) handOverWhileAside() {
 		own := b.healthView().Of(b.cfg.ID)
 		if own.Aside && !own.DiskHangs() && (leads() || b.node.IsLeader()) {
 			b.handOver(b.ctx)
+			b.handOverByDetour()
 		}
 		b.health.handedOver.Store(own.Aside && !leads())
 	}
