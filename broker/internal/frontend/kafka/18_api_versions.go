@@ -49,7 +49,7 @@ func tellFeatures(resp *kmsg.ApiVersionsResponse, level feature.Level) {
 		resp.SupportedFeatures = append(resp.SupportedFeatures,
 			kmsg.ApiVersionsResponseSupportedFeature{Name: f.Name, MinVersion: 1, MaxVersion: f.Version})
 		resp.FinalizedFeatures = append(resp.FinalizedFeatures,
-			kmsg.ApiVersionsResponseFinalizedFeature{Name: f.Name, MinVersionLevel: 1, MaxVersionLevel: f.Version})
+			kmsg.ApiVersionsResponseFinalizedFeature{Name: f.Name, MinVersionLevel: f.Version, MaxVersionLevel: f.Version})
 	}
 }
 
