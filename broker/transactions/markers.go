@@ -129,8 +129,31 @@ func (t *Transactions) WriteMarker(ctx context.Context, tp api.TopicPartition, m
 	if err := idempotent.RefuseOwn(m.Producer.ID); err != nil {
 		return err
 	}
+	if err := t.refuseFenced(tp, m.Producer); err != nil {
+		return t.route.Error(err, &tp)
+	}
 	return t.route.Error(t.markHere(ctx, txn.Marker{
 		Participant: txn.Participant{TopicPartition: tp}, ProducerID: m.Producer.ID, Epoch: m.Producer.Epoch,
 		Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch,
 	}), &tp)
+}
+
+// refuseFenced fails if a partition knows a later epoch of the producer. The partition itself checks that only while a
+// transaction is open, and an operator would be told that an abort has succeeded when the transaction had committed.
+func (t *Transactions) refuseFenced(tp api.TopicPartition, producer api.ProducerID) error {
+	h, err := t.route.LedHereNow(tp)
+	if err != nil {
+		return nil // markHere decides what that means
+	}
+	r, err := t.route.RecordsOf(h)
+	if err != nil {
+		return nil // likewise
+	}
+	for _, known := range r.Producers() {
+		if known.ID == producer.ID && known.Epoch > producer.Epoch {
+			return api.Errorf(api.CodeProducerFenced, "%s: the marker has epoch %d, and producer %d has epoch %d",
+				h.Name(), producer.Epoch, known.ID, known.Epoch)
+		}
+	}
+	return nil
 }
