@@ -85,7 +85,11 @@ func isSet(name string) (set bool) {
 func selection(selected *[]string, name string, known []string) {
 	*selected = known
 	flag.Func(name, "comma-separated subset of "+strings.Join(known, ","), func(list string) error {
-		*selected = slices.Compact(slices.Sorted(strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' })))
+		if name == "workloads" && list == "" { // leaves only the probes
+			*selected = nil
+			return nil
+		}
+		*selected = slices.Compact(slices.Sorted(strings.SplitSeq(list, ",")))
 		for _, s := range *selected {
 			if !slices.Contains(known, s) {
 				return fmt.Errorf("unknown name %q", s)

@@ -89,8 +89,8 @@ func librdkafkaProbe(settings ...string) probe {
 func (c *credentials) caFile() string { return filepath.Join(c.tlsDir("client", appUser), "ca.crt") }
 
 // runProbeProgram starts a program with the topic and the client's settings as arguments. The program sends a record
-// for each line "PARTITION BODY" of its input. It prints "acked BODY", "received BODY OFFSET" and "committed". Any other
-// line counts as a client error.
+// for each line "PARTITION BODY" of its input. It prints "acked BODY", "received BODY OFFSET" and "committed". Any
+// other line counts as a client error.
 func runProbeProgram(ctx context.Context, w *workload, argv, settings []string) error {
 	if err := w.createTopic(ctx, w.name, replicas, nil); err != nil {
 		return err

@@ -157,7 +157,8 @@ func (s *soak) leadEveryTopic(ctx context.Context, broker int) error {
 		return s.preferredLeadersLead(ctx)
 	}
 	refusals, err := s.admin.Reassign(ctx, targets)
-	return errors.Join(fmt.Errorf("broker %d does not lead %d topics yet", id, len(targets)), err, errors.Join(refusals...))
+	pending := fmt.Errorf("broker %d does not lead %d topics yet", id, len(targets))
+	return errors.Join(pending, err, errors.Join(refusals...))
 }
 
 // awaitReturn waits until all brokers are ready and lead their share of the partitions, and all clients make progress.
