@@ -104,7 +104,8 @@ func automaticCreation(c cluster) {
 	at := func(id api.BrokerID) *peer { return dial(c, c.brokers.Broker(id).Addr("pulsar"), nil).connect("", "") }
 	topic := full("automatic")
 	exists := func() bool {
-		return expect[wire.PartitionsResponse](at(1).send(&wire.Partitions{Topic: topic, CreateTopic: new(false)})).Code == nil
+		p := at(1).send(&wire.Partitions{Topic: topic, CreateTopic: new(false)})
+		return expect[wire.PartitionsResponse](p).Code == nil
 	}
 	equal(c, *expect[wire.PartitionsResponse](at(1).send(&wire.Partitions{Topic: topic})), wire.PartitionsResponse{})
 	equal(c, exists(), false)
