@@ -2,6 +2,7 @@ package harness
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -11,6 +12,8 @@ import (
 	"testing"
 	"time"
 )
+
+var progressFlag = flag.Bool("progress", false, "with -real: log the outcome of each seed as soon as it is known")
 
 // outcome is the result of comparing a generated scenario.
 type outcome string
@@ -46,6 +49,19 @@ func (s *Suite) generate(seed uint64) Scenario {
 	scenario := s.Generate(rand.New(rand.NewPCG(seed, 0)))
 	scenario.Name = fmt.Sprint("seed-", seed)
 	return scenario
+}
+
+// generateAll puts the exclusive scenarios last, because each would otherwise wait for all that run beside it.
+func (s *Suite) generateAll(first uint64, n int) []Scenario {
+	var shared, exclusive []Scenario
+	for i := range uint64(n) {
+		if scenario := s.generate(first + i); scenario.Exclusive {
+			exclusive = append(exclusive, scenario)
+		} else {
+			shared = append(shared, scenario)
+		}
+	}
+	return append(shared, exclusive...)
 }
 
 // once records a scenario on the real server, and compares Flotilla with it.
@@ -124,8 +140,12 @@ func (d Difference) kind() string {
 // explore compares n seeds, and reports one difference of each kind. It shrinks the shortest ones.
 func (e *explorer) explore(t *testing.T, first uint64, n int) {
 	results := make([]result, n)
+	scenarios := e.suite.generateAll(first, n)
 	inParallel(n, e.suite.parallel(), func(i int) {
-		results[i] = e.confirmed(t.Context(), e.suite.generate(first+uint64(i)))
+		results[i] = e.confirmed(t.Context(), scenarios[i])
+		if *progressFlag {
+			t.Log(scenarios[i].Name, results[i].outcome, results[i].difference)
+		}
 	})
 	counts, kinds, steps := map[outcome]int{}, map[string][]result{}, 0
 	for _, r := range results {

@@ -37,8 +37,8 @@ type keptDifference struct {
 	Clients string `yaml:"clients"`
 }
 
-func readList() ([]keptDifference, error) {
-	text, err := os.ReadFile(listFile)
+func readList(folder string) ([]keptDifference, error) {
+	text, err := os.ReadFile(filepath.Join(folder, listFile))
 	if err != nil {
 		return nil, err
 	}
@@ -49,8 +49,8 @@ func readList() ([]keptDifference, error) {
 	return list, err
 }
 
-// checkList requires that each entry has a reason, and that the entries and the golden traces refer to each other.
-func checkList(list []keptDifference, files []traceFile) error {
+// shownDifferences returns the IDs that the golden traces name, and an error for each such step that does not differ.
+func shownDifferences(files []traceFile) (map[string]bool, []error) {
 	var errs []error
 	shown := map[string]bool{}
 	for _, file := range files {
@@ -66,6 +66,12 @@ func checkList(list []keptDifference, files []traceFile) error {
 			}
 		}
 	}
+	return shown, errs
+}
+
+// checkList requires that each entry has a reason, and that the entries and the golden traces refer to each other.
+func checkList(list []keptDifference, files []traceFile) error {
+	shown, errs := shownDifferences(files)
 	for _, d := range list {
 		switch {
 		case slices.Contains([]string{d.ID, d.Page, d.Subject, d.Real, d.Flotilla, d.Reason}, ""):
@@ -83,9 +89,27 @@ func checkList(list []keptDifference, files []traceFile) error {
 	return errors.Join(errs...)
 }
 
+// checkSharedList requires that the differences in the golden traces are in the list of another suite.
+func checkSharedList(t *testing.T, folder string, files []traceFile) {
+	list, err := readList(folder)
+	if err != nil {
+		t.Fatal(err)
+	}
+	shown, errs := shownDifferences(files)
+	for _, d := range list {
+		delete(shown, d.ID)
+	}
+	for id := range shown {
+		errs = append(errs, fmt.Errorf("a golden trace names %s, which is not in %s/%s", id, folder, listFile))
+	}
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // checkManual compares the tables of differences in the manual with the list.
 func checkManual(t *testing.T, server string, files []traceFile) {
-	list, err := readList()
+	list, err := readList(".")
 	if err == nil {
 		err = checkList(list, files)
 	}

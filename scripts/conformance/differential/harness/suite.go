@@ -25,6 +25,8 @@ var (
 type Suite struct {
 	// Server is the real server's name, as the manual writes it.
 	Server string
+	// SharedList is the folder of another suite for the same server, whose differences.yaml this suite uses too.
+	SharedList string
 	// StartReal starts the real server on loopback, until the end of the test.
 	StartReal func(t *testing.T) *Server
 	// StartFlotilla starts Flotilla, until the end of the test. If it is nil, the suite uses StartDev.
@@ -76,7 +78,13 @@ func Run(t *testing.T, suite Suite) {
 		reference = &runner{suite: &suite, server: suite.startReal(t)}
 		t.Run("Record", func(t *testing.T) { record(t, reference, files) })
 	}
-	t.Run("Manual", func(t *testing.T) { checkManual(t, suite.Server, files) })
+	t.Run("Manual", func(t *testing.T) {
+		if suite.SharedList != "" {
+			checkSharedList(t, suite.SharedList, files)
+		} else {
+			checkManual(t, suite.Server, files)
+		}
+	})
 	if onlyManual() {
 		return
 	}
