@@ -173,7 +173,7 @@ test-overload: build ## Overload all listeners of three brokers in cgroups of 51
 ##@ Test with third-party clients
 .PHONY: conformance conformance-short conformance-kafka conformance-kgo conformance-amqp conformance-jms
 .PHONY: conformance-mqtt conformance-pulsar conformance-kinesis conformance-sqs conformance-pubsub
-.PHONY: conformance-registry matrix differential replay bin/replay/flotilla
+.PHONY: conformance-registry matrix differential replay bin/replay/flotilla applications applications-short
 
 conformance: conformance-pulsar conformance-kinesis conformance-mqtt conformance-jms conformance-registry conformance-amqp conformance-rabbithttp conformance-sqs conformance-pubsub conformance-kafka ## Run the conformance suites of all protocols
 
@@ -203,6 +203,15 @@ replay: bin/replay/flotilla ## Compare with the recorded answers of the real ser
 	@: > '$(REPLAY_REPORT)'
 	$(DIFFERENTIAL) -p $(REPLAY_JOBS) -timeout $(TEST_TIMEOUT) $(SERVERS:%=./%) -flotilla '$(CURDIR)/$<' -report '$(REPLAY_REPORT)' $(ARGS); \
 		status=$$?; cat '$(REPLAY_REPORT)'; exit $$status
+
+applications: bin/replay/flotilla ## Run the same Kafka applications against Kafka and Flotilla; SEEDS=300, SEED=, ARGS=-update (needs Java, Maven, Python, Node.js and Cargo)
+	./scripts/conformance/kafka/setup java-driver python js rust-driver
+	./scripts/conformance/differential/setup '$(SERVERS_DIR)' kafka
+	$(DIFFERENTIAL) -timeout 0 -v ./applications -flotilla '$(CURDIR)/$<' -packages '$(SERVERS_DIR)' -real -shrink 0 -seeds $(SEEDS) $(if $(SEED),-seed $(SEED)) $(ARGS)
+
+applications-short: bin/replay/flotilla ## Compare Kafka applications with Kafka's recorded answers (needs Java, Maven, Python and Node.js)
+	./scripts/conformance/kafka/setup java-driver python js
+	$(DIFFERENTIAL) ./applications -flotilla '$(CURDIR)/$<' $(ARGS)
 
 # Without profile-guided optimisation, this binary is linked from the packages that the tests have compiled.
 bin/replay/flotilla: check-go

@@ -26,4 +26,5 @@ jobs:
           go-version: "1.26"
           check-latest: true
           cache-dependency-path: "**/go.sum"
+      # The image has Java 17, Maven, Python and Node.js, which the Kafka applications need.
       - run: .ci/run

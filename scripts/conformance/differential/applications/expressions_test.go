@@ -1,0 +1,98 @@
+package applications
+
+import (
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/flotilla-log/flotilla/scripts/conformance/differential/harness"
+)
+
+// evaluate is "java EXPRESSION" or "python EXPRESSION".
+func (s *session) evaluate(call harness.Call) ([]string, error) {
+	words, err := s.ask(call.Context, call.Verb, "eval", strings.Join(call.Words, " "))
+	if err != nil || strings.HasPrefix(words[0], "error ") {
+		return words, err
+	}
+	decoder := json.NewDecoder(strings.NewReader(strings.ReplaceAll(words[0], s.namespace, "$")))
+	decoder.UseNumber()
+	var value any
+	err = decoder.Decode(&value)
+	if err != nil || value == nil {
+		return nil, err
+	}
+	return wrap(render(value)), nil
+}
+
+// observe is "observe java|python EXPRESSION".
+func (s *session) observe(call harness.Call) (lines []string, err error) {
+	call.Step = harness.NewStep(call.Words[0], call.Words[1:]...)
+	seen := call.Settle(func() []string {
+		lines, err = s.evaluate(call)
+		call.Pause(call.Quiet() / 4)
+		return lines
+	})
+	return seen, err
+}
+
+var (
+	// foreign matches the resources of other scenarios, and the internal topics.
+	foreign    = regexp.MustCompile(`n[0-9a-z]{8}x[0-9]{6}|__[a-z]`)
+	timestamps = regexp.MustCompile(`\b[0-9]{13}\b`)
+	// chosen matches the fields whose values a server chooses. Only whether they have a value is compared.
+	chosen = regexp.MustCompile(`(?i)^(.*epoch|(cluster|consumer|member|producer|coordinator|controller|leader|` +
+		`generation)_?id|id|leader|documentation)$`)
+)
+
+// render shows a result without what differs from run to run. It sorts lists, except those of records.
+func render(value any) string {
+	var items []string
+	switch v := value.(type) {
+	case nil:
+		return "null"
+	case []any:
+		items = slices.DeleteFunc(each(v, render), foreign.MatchString)
+		if len(items) > 0 && !strings.Contains(items[0], "|") {
+			slices.Sort(items)
+		}
+		return "[" + strings.Join(items, ", ") + "]"
+	case map[string]any:
+		for name, field := range v {
+			if !foreign.MatchString(name) {
+				items = append(items, name+"="+renderField(name, field))
+			}
+		}
+		slices.Sort(items)
+		return "{" + strings.Join(items, " ") + "}"
+	}
+	return timestamps.ReplaceAllStringFunc(fmt.Sprint(value), func(digits string) string {
+		if isRecent(number(digits)) {
+			return "now"
+		}
+		return fmt.Sprintf("first%+d", number(digits)-firstTimestamp)
+	})
+}
+
+func renderField(name string, value any) string {
+	text := render(value)
+	absent := slices.Contains([]string{"", "null", "-1", "nobody"}, text) || strings.HasPrefix(text, "error ")
+	if absent || !chosen.MatchString(name) || strings.HasPrefix(text, "{") || foreign.MatchString(text) {
+		return text
+	}
+	return "*"
+}
+
+// wrap breaks a text into lines that fit a trace file.
+func wrap(text string) []string {
+	var lines []string
+	for word := range strings.FieldsSeq(text) {
+		if last := len(lines) - 1; last >= 0 && len(lines[last])+len(word) < 115 {
+			lines[last] += " " + word
+		} else {
+			lines = append(lines, word)
+		}
+	}
+	return lines
+}
