@@ -47,6 +47,9 @@ var contextValues = map[string]string{
 	internal + "server connKey":        ofConnection,
 	internal + "base/memlimit gateKey": ofConnection + ": the memory that its deliveries may take",
 
+	internal + "base/calloption clientWaitsKey": ofConnection + ": whether it is still open",
+	internal + "base/calloption retentionKey":   "it passes an option through the released api.Groups.CommitOffsets",
+
 	internal + "mq changeKey": "it tells the audit log whether a call wrote anything, and does not affect the call",
 
 	internal + "server/grpcdoor chargedKey":                "gRPC passes only the context on to an interceptor",

@@ -20,12 +20,18 @@ import (
 // largeEntryBytes is what a topic or a partition in the response is charged, apart from its name.
 const largeEntryBytes = 1 << 10
 
+// quotaEveryBytes is how much of a request is read between two waits for the quota. It is Kafka's largest request. A
+// client that times out during such a wait sends the batches again that are already stored.
+const quotaEveryBytes = 100 << 20
+
 // largeProduce is such a request.
 type largeProduce struct {
 	conn *conn
 	in   *produceReader
 	// ended is closed by conn.release. Until then, in and the connection's input belong to process.
 	ended chan struct{}
+	// sinceQuota counts the bytes of the batches since the last wait for the quota.
+	sinceQuota int
 
 	appending sync.WaitGroup
 	closing   atomic.Bool
@@ -125,6 +131,15 @@ func (l *largeProduce) reserve(bytes int64) {
 	}
 }
 
+// awaitQuota precedes a batch. It fails the reader if the connection ends meanwhile.
+func (l *largeProduce) awaitQuota(size int) {
+	if l.sinceQuota >= quotaEveryBytes && l.in.err == nil {
+		l.sinceQuota = 0
+		l.in.err = l.conn.mute(keyProduce)
+	}
+	l.sinceQuota += size
+}
+
 // produceBatch reads one partition of the topic in req, and hands its batch over. The result goes to out.
 func (l *largeProduce) produceBatch(
 	s *service, whole *request, req kmsg.ProduceRequest, out *kmsg.ProduceResponseTopicPartition,
@@ -132,6 +147,7 @@ func (l *largeProduce) produceBatch(
 	c, in := l.conn, l.in
 	partition := in.integer(4)
 	size := max(in.length(4), 0)
+	l.awaitQuota(size)
 	if in.err != nil {
 		return
 	}

@@ -31,7 +31,8 @@ func (s *service) endTxn(ctx context.Context, r *request, req *kmsg.EndTxnReques
 	id, err := s.broker.EndTransaction(ctx, end)
 	if errors.Is(err, api.ErrOldConnection) && r.conn.client().Software == "" {
 		// kafkajs, which tells no name, never resends an EndTxn. Its commit would fail after each move of the coordinator.
-		if open := server.Pause(r.conn.ctx, hangUpWait); open {
+		open := server.Pause(r.conn.ctx, hangUpWait)
+		if open && r.conn.listening.Load() { // a further request would hide the end of the connection
 			id, err = s.broker.EndTransaction(calloption.WithWaitingClient(ctx), end)
 		}
 	}

@@ -60,6 +60,8 @@ type conn struct {
 
 	// start is the buffer for a request's size and header. It belongs to read.
 	start [fixedHeader]byte
+	// listening says that read waits for a request, and so would notice at once if the client hung up.
+	listening atomic.Bool
 	// news wakes write when an answer has become ready, or when processed was set because process has ended.
 	news      chan struct{}
 	processed atomic.Bool
@@ -262,12 +264,15 @@ func (c *conn) next() (*request, error) {
 	if !c.known.Load() {
 		limit = min(limit, strangerRequestMax)
 	}
-	if size > limit && c.readsByBatch(h) {
-		return c.beginLarge(&request{header: h, conn: c, came: time.Now()}, size)
-	}
-	if size > limit {
+	if size > limit && !c.readsByBatch(h) {
 		return nil, fmt.Errorf("%w: a %s request of %d bytes; at most %d are allowed", errRequestTooLarge,
 			kmsg.NameForKey(h.key), size, limit)
+	}
+	if err := c.mute(h.key); err != nil {
+		return nil, err
+	}
+	if size > limit {
+		return c.beginLarge(&request{header: h, conn: c, came: time.Now()}, size)
 	}
 	r, body, err := c.receive(h, size)
 	if err != nil {
@@ -280,11 +285,8 @@ func (c *conn) next() (*request, error) {
 	return r, nil
 }
 
-// receive waits for the quota and the memory of a request, and reads what follows its fixed header.
+// receive waits for the memory of a request, and reads what follows its fixed header.
 func (c *conn) receive(h header, size int) (r *request, body []byte, err error) {
-	if err := c.mute(h.key); err != nil {
-		return nil, nil, err
-	}
 	if err := c.bytes.Acquire(c.ctx, int64(size)); err != nil {
 		return nil, nil, errStopped
 	}
@@ -303,7 +305,9 @@ func (c *conn) receive(h header, size int) (r *request, body []byte, err error) 
 func (c *conn) awaitSize() (int, error) {
 	for c.in.Buffered() == 0 {
 		c.deadline(c.patience())
+		c.listening.Store(true)
 		_, err := c.in.Peek(1)
+		c.listening.Store(false)
 		if err == nil {
 			break
 		}

@@ -115,9 +115,9 @@ func TestAddPartitionsToTxn(t *testing.T) {
 
 func TestEndTxnOfAWaitingClient(t *testing.T) {
 	for _, test := range []struct {
-		software       string
-		hangsUp, waits bool
-	}{{"", false, true}, {"", true, false}, {"librdkafka", false, false}} {
+		software                  string
+		pipelines, hangsUp, waits bool
+	}{{"", false, false, true}, {"", false, true, false}, {"", true, true, false}, {"librdkafka", false, false, false}} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFake()
 			f.txn.err = api.Errorf(api.CodeInvalidTransactionState, "late: %w", api.ErrOldConnection)
@@ -128,6 +128,9 @@ func TestEndTxnOfAWaitingClient(t *testing.T) {
 			c.about.Software = test.software
 			go func() {
 				_, _ = client.Write(encode(kmsg.NewPtrEndTxnRequest(), 1))
+				if test.pipelines {
+					_, _ = client.Write(encode(kmsg.NewPtrApiVersionsRequest(), 2))
+				}
 				if test.hangsUp {
 					_ = client.Close()
 				}
