@@ -21,11 +21,7 @@ func (h healthService) Check(
 	ctx context.Context, req *healthpb.HealthCheckRequest,
 ) (*healthpb.HealthCheckResponse, error) {
 	if req.GetService() != ReadyService || h.server.caughtUp == nil {
-		resp, err := h.HealthServer.Check(ctx, req)
-		if err == nil && h.server.front.Diverted(nil) != nil {
-			resp.Status = healthpb.HealthCheckResponse_NOT_SERVING
-		}
-		return resp, err
+		return h.HealthServer.Check(ctx, req)
 	}
 	resp := &healthpb.HealthCheckResponse{Status: healthpb.HealthCheckResponse_SERVING}
 	if err := h.server.caughtUp(); err != nil {
