@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// roundEvery is the longest pause between two rounds. Rounds take most of a run's CPU time.
-	roundEvery = 4 * second
+	// roundEvery is the longest pause between two rounds, in multiples of Plan.Pace. Rounds take much CPU time.
+	roundEvery = 10
 	// retryPause is an application's pause after an error.
 	retryPause = 200 * milli
 )
@@ -44,14 +44,14 @@ func (t timedRound) took() time.Duration {
 
 func (p *prober) String() string { return fmt.Sprintf("%s of broker %d", p.kind, p.home.ID) }
 
-func (p *prober) run(ctx context.Context) {
+func (p *prober) run(ctx context.Context, pause time.Duration) {
 	if p.close != nil {
 		defer p.close()
 	}
 	for n := 0; ; n++ {
 		select {
 		case <-p.due:
-		case <-time.After(roundEvery):
+		case <-time.After(pause):
 		case <-ctx.Done():
 			return
 		}
@@ -115,21 +115,22 @@ func (p *prober) stalled(since time.Time, limit time.Duration) error {
 // probers are all probers of one fault.
 type probers struct {
 	all    []*prober
+	pause  time.Duration
 	ctx    context.Context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 }
 
-func newProbers() *probers {
+func newProbers(pace time.Duration) *probers {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &probers{ctx: ctx, cancel: cancel}
+	return &probers{pause: roundEvery * pace, ctx: ctx, cancel: cancel}
 }
 
 func (ps *probers) start(more ...*prober) {
 	for _, p := range more {
 		p.due = make(chan struct{}, 1)
 		ps.all = append(ps.all, p)
-		ps.wg.Go(func() { p.run(ps.ctx) })
+		ps.wg.Go(func() { p.run(ps.ctx, ps.pause) })
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"time"
 
 	"github.com/eclipse/paho.golang/packets"
 	"github.com/eclipse/paho.golang/paho"
@@ -49,8 +50,9 @@ func (s site) startWireProbers(ps *probers, prefix string) error {
 
 func (s site) kafkaClient(opts ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append(opts, kgo.SeedBrokers(s.addrs(kafkaPort)...),
-		// This is the default of the Java client. franz-go would wait for 5 s between two metadata requests.
+		// These are the defaults of the Java client. franz-go would pause for up to 5 s, whatever the brokers do.
 		kgo.MetadataMinAge(100*milli),
+		kgo.RetryBackoffFn(func(failures int) time.Duration { return min(50*milli<<min(failures, 5), second) }),
 		kgo.Dialer(func(ctx context.Context, _, addr string) (net.Conn, error) {
 			return s.r.c.Net.Dial(ctx, proberHost, addr)
 		}))...)

@@ -78,7 +78,7 @@ func (r *run) sicken(rng *rand.Rand) error {
 		}
 	}
 	for i, s := range r.plan.Steps {
-		e := &episode{r: r, step: s, name: fmt.Sprint("step", i), probers: newProbers()}
+		e := &episode{r: r, step: s, name: fmt.Sprint("step", i), probers: newProbers(r.plan.Pace)}
 		if err := e.run(rng); err != nil {
 			r.problem("%s %s: %v", s.Fault, s.What, err) // before the probers stop, so that the stacks show them
 			e.stop()
@@ -190,8 +190,13 @@ func (e *episode) checkLatencies() error {
 	if e.normalAfter == 0 {
 		return nil
 	}
-	if err := e.watchUntil(e.normalAfter + 2*roundEvery); err != nil {
+	if err := e.watchUntil(e.normalAfter); err != nil {
 		return err
+	}
+	for range 3 {
+		if err := e.awaitRound(); err != nil {
+			return err
+		}
 	}
 	now := e.probers.medians(e.began.Add(e.normalAfter))
 	return e.probers.check(func(p *prober) error {

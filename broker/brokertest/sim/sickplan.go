@@ -27,7 +27,7 @@ func sickPlan(name string, steps ...Step) Plan {
 	for i := range steps {
 		steps[i].For = max(steps[i].For, 8*second)
 	}
-	return Plan{Name: name, Founders: 3, Sick: true, Pace: second, SyncMs: [2]int{1, 2}, Absent: allWork,
+	return Plan{Name: name, Founders: 3, Sick: true, Pace: 2 * second, SyncMs: [2]int{1, 2}, Absent: allWork,
 		Steps: steps, MustCheck: []string{checkedReturns}}
 }
 
