@@ -15,7 +15,7 @@ import (
 func parseJSON(text []byte) (element, error) {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
-	top, err := readJSON(d, nil, "", 0)
+	top, err := readJSON(d, nil, "", 0, new(int))
 	if err != nil {
 		return element{}, err
 	}
@@ -26,7 +26,11 @@ func parseJSON(text []byte) (element, error) {
 }
 
 // readJSON appends the elements that the next value stands for.
-func readJSON(d *json.Decoder, to []element, name string, depth int) ([]element, error) {
+func readJSON(d *json.Decoder, to []element, name string, depth int, count *int) ([]element, error) {
+	*count++
+	if *count > elementsMax {
+		return nil, errTooMany
+	}
 	if depth > depthMax {
 		return nil, errTooDeep
 	}
@@ -39,14 +43,14 @@ func readJSON(d *json.Decoder, to []element, name string, depth int) ([]element,
 		return append(to, element{name: name}), nil
 	case json.Delim('['):
 		for err == nil && d.More() {
-			to, err = readJSON(d, to, name, depth+1)
+			to, err = readJSON(d, to, name, depth+1, count)
 		}
 	case json.Delim('{'):
 		e := element{name: name}
 		for err == nil && d.More() {
 			token, err = d.Token()
 			if err == nil {
-				e.children, err = readJSON(d, e.children, fmt.Sprint(token), depth+1)
+				e.children, err = readJSON(d, e.children, fmt.Sprint(token), depth+1, count)
 			}
 		}
 		to = append(to, e)

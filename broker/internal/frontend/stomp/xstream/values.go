@@ -117,6 +117,9 @@ func integer[T int8 | int16 | int32 | int64](text string, bits int) (T, error) {
 }
 
 func (e element) items() ([]any, error) {
+	if err := e.checkNoText(); err != nil {
+		return nil, err
+	}
 	items := make([]any, len(e.children))
 	for i, child := range e.children {
 		item, err := child.value()
@@ -129,10 +132,16 @@ func (e element) items() ([]any, error) {
 }
 
 func (e element) entries() (map[string]any, error) {
+	if err := e.checkNoText(); err != nil {
+		return nil, err
+	}
 	entries := map[string]any{}
 	for _, entry := range e.children {
 		if len(entry.children) != 2 || entry.children[0].name != "string" {
 			return nil, errors.New("an entry must have a string and a value")
+		}
+		if err := entry.checkNoText(); err != nil {
+			return nil, err
 		}
 		key := entry.children[0].text
 		if len(key) > mq.MaxName {
@@ -145,4 +154,12 @@ func (e element) entries() (map[string]any, error) {
 		entries[key] = value
 	}
 	return entries, nil
+}
+
+// checkNoText fails if a map, an entry or a list has text other than indentation.
+func (e element) checkNoText() error {
+	if strings.TrimSpace(e.text) != "" {
+		return fmt.Errorf("the element %.80q cannot hold text", e.name)
+	}
+	return nil
 }

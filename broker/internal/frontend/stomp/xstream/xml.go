@@ -16,14 +16,18 @@ func parseXML(text []byte) (element, error) {
 			return element{}, err
 		}
 		if start, ok := token.(xml.StartElement); ok {
-			return readXML(d, start.Name.Local, 1)
+			return readXML(d, start.Name.Local, 1, new(int))
 		}
 	}
 }
 
 // readXML reads an element from behind its start tag.
-func readXML(d *xml.Decoder, name string, depth int) (element, error) {
+func readXML(d *xml.Decoder, name string, depth int, count *int) (element, error) {
 	e := element{name: name}
+	*count++
+	if *count > elementsMax {
+		return e, errTooMany
+	}
 	if depth > depthMax {
 		return e, errTooDeep
 	}
@@ -37,7 +41,7 @@ func readXML(d *xml.Decoder, name string, depth int) (element, error) {
 		case xml.CharData:
 			text = append(text, t...)
 		case xml.StartElement:
-			child, err := readXML(d, t.Name.Local, depth+1)
+			child, err := readXML(d, t.Name.Local, depth+1, count)
 			if err != nil {
 				return e, err
 			}

@@ -19,11 +19,20 @@ const (
 	textMax = 1 << 20
 	// valuesMax limits the values that Encode writes, because each takes far more room as text.
 	valuesMax = 50_000
+	// elementsMax limits the elements that Decode reads. An array of JSON counts as one more.
+	elementsMax = 100_000
+	// decodesMax limits the calls of Decode that hold elements at a time.
+	decodesMax = 4
 	// depthMax limits the nesting of elements, so that a decoded map can be stored.
 	depthMax = mq.MaxDepth
 )
 
-var errTooDeep = fmt.Errorf("elements are nested more than %d deep", depthMax)
+var (
+	errTooDeep = fmt.Errorf("elements are nested more than %d deep", depthMax)
+	errTooMany = fmt.Errorf("the text has more than %d elements", elementsMax)
+
+	decodes = make(chan struct{}, decodesMax)
+)
 
 // Format is XML or JSON.
 type Format uint8
@@ -45,6 +54,8 @@ func Decode(f Format, text []byte) (map[string]any, error) {
 	if len(text) > textMax {
 		return nil, fmt.Errorf("the text has more than %d bytes", textMax)
 	}
+	decodes <- struct{}{}
+	defer func() { <-decodes }()
 	parse := parseXML
 	if f == JSON {
 		parse = parseJSON

@@ -55,3 +55,23 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+func TestElementsAreCountedWhileReading(t *testing.T) {
+	for format, unfinished := range map[Format]string{
+		XML: "<map>" + strings.Repeat("<a/>", elementsMax), JSON: `{"map":[` + strings.Repeat("0,", elementsMax),
+	} {
+		if _, err := Decode(format, []byte(unfinished)); !errors.Is(err, errTooMany) {
+			t.Errorf("format %d: %v", format, err)
+		}
+	}
+}
+
+func TestTextInACollectionIsRefused(t *testing.T) {
+	for text, format := range map[string]Format{
+		`{"map":"payload"}`: JSON, "<map>payload</map>": XML, `{"map":{"entry":{"string":"k","list":"payload"}}}`: JSON,
+	} {
+		if got, err := Decode(format, []byte(text)); err == nil {
+			t.Errorf("%s became %v", text, got)
+		}
+	}
+}
