@@ -29,6 +29,9 @@ func (s *Stores) policyOf(q *mq.Queue) *queue.Policy {
 	if set.DeadLetterExchange != nil {
 		p.DeadLetter = func(ctx context.Context, dead []queue.Dead) []error { return s.deadLetter(ctx, q, dead) }
 	}
+	if q.IsScheduler() {
+		p.DeadLetter = func(ctx context.Context, due []queue.Dead) []error { return s.releaseDue(ctx, q, due) }
+	}
 	return p
 }
 

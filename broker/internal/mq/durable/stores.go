@@ -45,6 +45,8 @@ type Config struct {
 
 // Stores opens the durable queues that this broker leads. It implements queues.SubscriptionPolicies.
 type Stores struct {
+	releasers sync.Map // *releaser by releaserKey
+
 	cfg      Config
 	policies sync.Map // *storedPolicy by policyKey
 	missed   sync.Map // time.Duration by policyKey, from MissedTTL until QueueChanged

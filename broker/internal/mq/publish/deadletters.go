@@ -66,8 +66,13 @@ func (s *Service) DeadLetter(ctx context.Context, from *mq.Queue, reason mq.Deat
 	}
 	routed := make([]bool, len(messages))
 	var refusal readOnlyRefusal
+	began := time.Now()
+	defer s.releases.Delete(&began)
 	for len(letters) > 0 {
 		c := s.sendLetters(letters)
+		if letters[0].due {
+			s.releases.Store(&began, c)
+		}
 		select {
 		case <-c.done:
 		case <-ctx.Done():
@@ -80,16 +85,17 @@ func (s *Service) DeadLetter(ctx context.Context, from *mq.Queue, reason mq.Deat
 			case c.errs[i] == nil:
 				routed[l.index] = routed[l.index] || keep && l.Copy == nil && s.exists(ctx, l.Queue)
 			case l.unroutable(c.errs[i]):
+				s.reportDrop(l, c.errs[i])
 			case full && (!insist || l.Queue.Settings.Overflow == mq.RejectPublishDeadLetter):
 				routed[l.index] = routed[l.index] || l.Queue.Settings.DeadLetterExchange != nil
 			case l.refusedByVolatile(c.errs[i]):
+				s.reportDrop(l, c.errs[i])
 			case insist && (full || api.CodeOf(c.errs[i]).Retriable()) && s.ctx.Err() == nil:
 				again = append(again, l)
 			case l.due && (attemptFailed(c.errs[i]) || mayPass && isReadOnly(c.errs[i])) && s.ctx.Err() == nil:
 				again = append(again, l)
 			case l.due && s.ctx.Err() == nil: // to keep the message would repeat its other copies without end
-				s.cfg.Route.Logger.Warn("dropped the copy of a scheduled message that its queue cannot store",
-					"topic", l.Queue.Topic, "error", c.errs[i])
+				s.reportDrop(l, c.errs[i])
 			default:
 				outcomes[l.index] = c.errs[i]
 			}
@@ -138,6 +144,9 @@ func (s *Service) routeDead(
 		m = deadLetterOf(m, from, reason, s.cfg.Now())
 		var via mq.Passage
 		to, via, err = s.cfg.Directory.Trace(ctx, from.Name.VHost, routedDeadLetter(m, from), true, to[:0])
+		if err == nil && via.Delayed && from.Settings.KeepDeadLetters {
+			to, via, err = s.withoutHolds(ctx, m, to, via)
+		}
 		if mq.RefusalOf(err) == mq.NotFound {
 			continue // the exchange is missing
 		} else if errors.Is(err, mq.ErrNoRoute) {
@@ -198,6 +207,7 @@ func forRouting(m *mq.Message, keepCC bool) *mq.Message {
 // sendLetters starts to store at least one letter.
 func (s *Service) sendLetters(letters []letter) *collector {
 	c := &collector{errs: make([]error, len(letters)), done: make(chan struct{})}
+	c.letters, c.stored = letters, make([]atomic.Bool, len(letters))
 	for i, l := range letters {
 		s.send(l.message, []mq.Destination{l.Destination}, &receipt{publisher: c, sequence: uint64(i), due: l.due})
 	}
@@ -206,14 +216,17 @@ func (s *Service) sendLetters(letters []letter) *collector {
 
 // collector is the publisher of dead letters.
 type collector struct {
-	errs  []error
-	count atomic.Int64
-	done  chan struct{}
+	letters []letter
+	stored  []atomic.Bool // unlike errs, it may be read before done is closed
+	errs    []error
+	count   atomic.Int64
+	done    chan struct{}
 }
 
 func (c *collector) Blocked(string) {}
 
 func (c *collector) Stored(sequence uint64, err error) {
+	c.stored[sequence].Store(err == nil)
 	if c.errs[sequence] = err; c.count.Add(1) == int64(len(c.errs)) {
 		close(c.done)
 	}

@@ -70,6 +70,8 @@ type Service struct {
 	confinedAfter   atomic.Int64 // Unix ns; see warnOfConfinement
 	confinedCopies  atomic.Int64 // withheld since the last warning
 
+	releases sync.Map // the latest *collector of due messages, by the *time.Time of their first attempt
+
 	stream uint64        // see enqueueRequest
 	serial atomic.Uint64 // of the latest enqueueRequest
 	turns  sync.Map      // chan struct{} by api.BrokerID; see awaitTurn
@@ -208,6 +210,9 @@ func countProducer(p *mq.Publish, to []mq.Destination) {
 func (s *Service) validate(ctx context.Context, m *mq.Message, to []mq.Destination, r *receipt) []mq.Destination {
 	return slices.DeleteFunc(to, func(d mq.Destination) bool {
 		err := s.checkSchema(ctx, m, d)
+		if err == nil && d.Hold != nil {
+			err = s.checkHeldSize(ctx, m, d)
+		}
 		if err != nil {
 			r.failure.CompareAndSwap(nil, new(err))
 		}

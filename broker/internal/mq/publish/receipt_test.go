@@ -1,6 +1,7 @@
 package publish
 
 import (
+	"sync/atomic"
 	"testing"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -8,7 +9,7 @@ import (
 
 func TestALostQueueHidesNoOtherFailure(t *testing.T) {
 	lost, full := mq.Refuse(mq.NotFound, "lost"), mq.Refuse(mq.Full, "full")
-	c := &collector{errs: make([]error, 1), done: make(chan struct{})}
+	c := &collector{errs: make([]error, 1), stored: make([]atomic.Bool, 1), done: make(chan struct{})}
 	r := &receipt{publisher: c}
 	r.left.Store(4)
 	for _, err := range []error{lost, full, lost, nil} {

@@ -3,6 +3,7 @@ package publish
 import (
 	"context"
 	"encoding/binary"
+	"fmt"
 	"slices"
 	"time"
 
@@ -63,6 +64,7 @@ func (s *Service) routeDue(
 	if from.Name.Name == mq.DelayQueue {
 		release = s.releaseDelayed
 	}
+	stuck := s.stuckTargets()
 	for i, stored := range messages {
 		r, err := release(ctx, vhost, stored)
 		m, to := r.message, r.to
@@ -76,10 +78,7 @@ func (s *Service) routeDue(
 			outcomes[i] = err
 			continue
 		}
-		to, outcomes[i] = s.validateDue(ctx, m, s.withCopy(to, vhost, m, r.via, r.writer))
-		if err := s.enablePriorities(ctx, m, to); err != nil {
-			return nil, nil, err
-		}
+		to, outcomes[i] = s.prepareDue(ctx, m, s.withCopy(to, vhost, m, r.via, r.writer), stuck)
 		for _, d := range to {
 			letters = append(letters, letter{Destination: d, message: m, index: i, due: true})
 		}
@@ -87,19 +86,59 @@ func (s *Service) routeDue(
 	return letters, outcomes, nil
 }
 
-// validateDue returns the queues whose schemas accept a message. It returns none if a check has failed, because the
-// message then stays in its mq.Scheduler and is routed again.
-func (s *Service) validateDue(
-	ctx context.Context, m *mq.Message, to []mq.Destination,
-) (valid []mq.Destination, _ error) {
-	for _, d := range to {
-		if err := s.checkSchema(ctx, m, d); err == nil {
-			valid = append(valid, d)
-		} else if mq.RefusalOf(err) == 0 {
-			return nil, err
+// stuckAfter is how long a target may take to store a due message before it gets no further ones. It is shorter than
+// the time after which package durable goes on with the next due messages.
+const stuckAfter = 4 * time.Second
+
+// stuckTargets returns the targets for which a due message has been waiting for stuckAfter.
+func (s *Service) stuckTargets() map[address]bool {
+	stuck := map[address]bool{}
+	for began, attempt := range s.releases.Range {
+		if time.Since(*began.(*time.Time)) < stuckAfter {
+			continue
+		}
+		c := attempt.(*collector)
+		for i, l := range c.letters {
+			if !c.stored[i].Load() {
+				stuck[addressOf(l.Queue)] = true
+			}
 		}
 	}
+	return stuck
+}
+
+// prepareDue returns the queues whose schemas accept a message. If one is not ready, it fails with mq.ErrNoRoute, so
+// that only this message stays in its mq.Scheduler. It adds that queue to stuck, so that later ones keep their order.
+func (s *Service) prepareDue(
+	ctx context.Context, m *mq.Message, to []mq.Destination, stuck map[address]bool,
+) (valid []mq.Destination, _ error) {
+	for i, d := range to {
+		if stuck[addressOf(d.Queue)] {
+			return nil, fmt.Errorf("%w: queue '%s' has yet to store an earlier message", mq.ErrNoRoute, d.Queue.Name.Name)
+		}
+		err := s.checkSchema(ctx, m, d)
+		if mq.RefusalOf(err) != 0 {
+			s.reportDrop(letter{Destination: d, due: true}, err)
+			continue
+		}
+		if err == nil {
+			err = s.enablePriorities(ctx, m, to[i:i+1])
+		}
+		if err != nil {
+			stuck[addressOf(d.Queue)] = true
+			return nil, fmt.Errorf("%w: %w", mq.ErrNoRoute, err)
+		}
+		valid = append(valid, d)
+	}
 	return valid, nil
+}
+
+// reportDrop logs that a copy is dropped, if it is that of a due message.
+func (s *Service) reportDrop(l letter, err error) {
+	if l.due {
+		s.cfg.Route.Logger.Warn("dropped the copy of a scheduled message that its queue cannot store",
+			"queue", l.Queue.Name.Name, "topic", l.Queue.Topic, "error", err)
+	}
 }
 
 // readOnly reports whether a mirror keeps producers from a queue. A switchover does that to the scheduler's queue and

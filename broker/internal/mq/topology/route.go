@@ -119,7 +119,7 @@ func (t *Topology) Trace(
 	return out, via, err
 }
 
-// Resume implements mq.Directory.
+// Resume implements mq.Directory. It does not enter mq.TopicExchange if the Hold of the message denies that.
 func (t *Topology) Resume(ctx context.Context, exchange mq.Name, m *mq.Message) ([]mq.Destination, mq.Passage, error) {
 	return t.trace(ctx, exchange.VHost, m, true, nil, walkOptions{resumeAt: exchange.Name})
 }
@@ -298,6 +298,9 @@ func (w *walk) reach(q *mq.Queue, delay time.Duration) {
 }
 
 func (w *walk) enter(name mq.Name) {
+	if h := w.message.Hold; h != nil && h.DeniesTopics && name.Name == mq.TopicExchange {
+		return
+	}
 	if name.Name == "" {
 		w.byName, w.byNameDelay = true, w.delay
 	} else if x := w.topology.exchanges[name]; x != nil && w.first(x) {

@@ -231,3 +231,19 @@ func BenchmarkRouteTopic(b *testing.B) {
 		to, _, _ = f.routeByCopy(b.Context(), "/", m, false, to[:0], walkOptions{})
 	}
 }
+
+func TestHoldDeniesOnlyThePathThroughTopics(t *testing.T) {
+	f := newFixture(t)
+	f.exchange("x", fanout, nil)
+	f.exchange(mq.TopicExchange, topic, nil)
+	f.bind(mq.Binding{Source: "x", Destination: "permitted"}, false)
+	f.bind(mq.Binding{Source: "x", Destination: mq.TopicExchange, ToExchange: true}, false)
+	f.bind(mq.Binding{Source: mq.TopicExchange, Destination: "behind", Key: "#"}, false)
+	for denied, want := range map[bool][]string{false: {"behind", "permitted"}, true: {"permitted"}} {
+		m := message("x", "k", nil)
+		m.Hold = &mq.Hold{DeniesTopics: denied}
+		if got := f.routed(m); !slices.Equal(got, want) {
+			t.Errorf("denied %t: %v", denied, got)
+		}
+	}
+}
