@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"sync"
@@ -178,8 +179,13 @@ func (l *largeProduce) append(
 		l.conn.release(r)
 		l.appending.Done()
 	})
+	stop := context.AfterFunc(s.aborting, func() { // as in conn.write
+		l.closing.Store(true)
+		finish()
+	})
 	answer := func(rep reply, closing bool) {
 		defer finish()
+		stop()
 		if stored, ok := rep.(storedReply); ok {
 			rep = stored.ProduceResponse
 		}

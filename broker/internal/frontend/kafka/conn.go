@@ -94,7 +94,8 @@ type conn struct {
 type answer struct {
 	ready  atomic.Bool
 	filled atomic.Bool // see place
-	reply  reply       // nil: nothing is sent
+	fill   func(rep reply, closing bool)
+	reply  reply // nil: nothing is sent
 	// closing: the connection ends after this answer.
 	closing     bool
 	key         int16
@@ -595,8 +596,7 @@ func (c *conn) newAnswer(r *request) *answer {
 // place takes the next place in the order of answers. It returns the function that fills the place, which must be
 // called. Only its first call counts: a panic fills the place while batches may still be in flight.
 func (c *conn) place(r *request, a *answer) func(rep reply, closing bool) {
-	c.answers <- a // there is room: inflight has as many places as answers
-	return func(rep reply, closing bool) {
+	a.fill = func(rep reply, closing bool) {
 		if a.filled.Swap(true) {
 			return
 		}
@@ -605,4 +605,9 @@ func (c *conn) place(r *request, a *answer) func(rep reply, closing bool) {
 		a.ready.Store(true)
 		wake.Up(c.news)
 	}
+	c.answers <- a // there is room: inflight has as many places as answers
+	if c.s.aborting.Err() != nil {
+		wake.Up(c.news)
+	}
+	return a.fill
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -253,6 +254,34 @@ func TestStopEndsLongPolls(t *testing.T) {
 }
 
 // A malformed request closes its own connection, with a line in the log, and no other connection.
+// stuckBroker never ends an append.
+type stuckBroker struct{ *fakeBroker }
+
+func (stuckBroker) AppendAsync(context.Context, api.AppendRequest, func(api.AppendResult, error)) {}
+
+// If Stop waited for the appends, synctest would report a deadlock.
+func TestStopAbandonsAppends(t *testing.T) {
+	for _, batches := range []int{1, 3} { // three are above the size limit
+		synctest.Test(t, func(t *testing.T) {
+			s := New(api.Open(stuckBroker{newFake()}), Options{MaxMessageBytes: 1 << 20})
+			client, server := net.Pipe()
+			s.front.Go(newConn(s, api.DefaultKafkaListener, server).run)
+			req := produceRequest(9, -1, 0, recordtest.Batch(1, 900<<10))
+			req.Topics = slices.Repeat(req.Topics, batches)
+			if _, err := client.Write(encode(req, 1)); err != nil {
+				t.Fatal(err)
+			}
+			_ = client.Close()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			s.Stop(ctx)
+			if !holdsNoMemory(s) {
+				t.Error("memory is still charged")
+			}
+		})
+	}
+}
+
 func TestMalformedInput(t *testing.T) {
 	size := func(n int32) []byte { return binary.BigEndian.AppendUint32(nil, uint32(n)) }
 	frame := func(b ...byte) []byte { return append(size(int32(len(b))), b...) }

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"context"
 	"encoding/binary"
 	"net"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/wake"
 )
 
 // writeChunk is the most that is given to the connection at a time, in bytes. Each chunk has its own deadline: a large
@@ -18,7 +20,11 @@ const writeChunk = 1 << 20
 
 // write sends the answers to produce requests in order, until process has ended. It sleeps until an answer is ready,
 // and sends those that are ready together in one write.
+//
+// An append that Raft has accepted does not end with its context, and partitions close only after the listeners. So a
+// stop that has run out of time does not wait for the answers.
 func (c *conn) write() {
+	defer context.AfterFunc(c.s.aborting, func() { wake.Up(c.news) })()
 	var oldest *answer // taken from answers, but not ready
 	var ready []*answer
 	for !c.processed.Load() {
@@ -26,6 +32,9 @@ func (c *conn) write() {
 		for oldest != nil || len(c.answers) > 0 {
 			if oldest == nil {
 				oldest = <-c.answers
+			}
+			if c.s.aborting.Err() != nil {
+				oldest.fill(nil, true)
 			}
 			if !oldest.ready.Load() {
 				break
