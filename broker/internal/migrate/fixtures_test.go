@@ -114,6 +114,7 @@ var kinds = []kind{
 	{"delayed", feature.DelayedRouting, writeDelayed, checkDelayed},
 	{"extra-keys", feature.ExtraRoutingKeys, writeExtraKeys, checkExtraKeys},
 	{"long-name", feature.PulsarCreation, writeLongName, checkLongName},
+	{"commit-retention", feature.OffsetRetention, writeCommitRetention, checkCommitRetention},
 	{"backup", feature.Backup, writeBackup, checkBackup}, // last, so that it holds all other kinds
 }
 
