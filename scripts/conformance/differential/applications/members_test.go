@@ -186,7 +186,7 @@ func (s *session) checkDrained(ctx context.Context, log [][]record) error {
 	if s.group.shares {
 		return nil
 	}
-	committed, err := s.admin.FetchOffsets(ctx, s.topic)
+	committed, err := s.groupOffsets(ctx)
 	if err != nil {
 		return err
 	}

@@ -169,3 +169,17 @@ func (o *observer) awaitSetting(ctx context.Context, kind kmsg.ConfigResourceTyp
 		})
 	})
 }
+
+// groupOffsets returns the commits of the scenario's group. After a kill it uses a new client, because franz-go keeps
+// sending OffsetFetch to a coordinator that it cannot dial.
+func (o *observer) groupOffsets(ctx context.Context) (kadm.OffsetResponses, error) {
+	if o.dead == 0 {
+		return o.admin.FetchOffsets(ctx, o.topic)
+	}
+	client, err := newFranz(slices.Delete(slices.Clone(o.brokers), int(o.dead)-1, int(o.dead)))
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	return kadm.NewClient(client).FetchOffsets(ctx, o.topic)
+}
