@@ -46,7 +46,7 @@ func (c *Clock) read() (now time.Time, outvoted bool) {
 	now, last := c.own(), c.last.Load()
 	if last.jumped(now) {
 		c.asking <- struct{}{}
-		if c.last.Load() == last {
+		if newest := c.last.Load(); newest == last || newest.jumped(c.own()) { // it may have begun before the jump
 			c.compare()
 		}
 		<-c.asking
