@@ -278,6 +278,16 @@ func TestMetricsDocumented(t *testing.T) {
 		Payload: &pb.ProduceRequest_Batch{Batch: batchOf(t, 0, "x")}}); err == nil {
 		t.Fatal("an append to a topic that does not exist was stored")
 	}
+	aside := api.AlterBrokerRequest{Broker: 3, Set: map[string]string{"broker.set.aside": "true"}}
+	if err := c.Broker(1).AlterBroker(ctx, aside); err != nil {
+		t.Fatal(err)
+	}
+	c.Eventually("there is a fault", func() error {
+		if metricsOf(c, 3)["flotilla_set_aside"] != 1 {
+			return errors.New("broker 3 is not set aside")
+		}
+		return nil
+	})
 	page, err := os.ReadFile("../../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
