@@ -4,6 +4,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/route"
 )
 
 func TestUnansweredLinkStopsNamingItsLease(t *testing.T) {
@@ -11,6 +14,7 @@ func TestUnansweredLinkStopsNamingItsLease(t *testing.T) {
 		l := &link{ctx: t.Context(), began: time.Now()}
 		l.opened.Store(7)
 		s := &Service{link: l}
+		s.Route = &route.Router{}
 		for range 2 {
 			l.noteAnswer()
 			<-time.After(namedFor - time.Second)
@@ -21,6 +25,11 @@ func TestUnansweredLinkStopsNamingItsLease(t *testing.T) {
 			if id, err := s.onLease(t.Context(), struct{}{}); id != 0 || err != nil {
 				t.Fatalf("at the limit, the broker names lease %d: %v", id, err)
 			}
+		}
+		l.noteAnswer()
+		s.Route.Unavailable = func(api.BrokerID) bool { return true }
+		if id, err := s.onLease(t.Context(), struct{}{}); id != 0 || err != nil {
+			t.Fatalf("an unavailable broker names lease %d: %v", id, err)
 		}
 	})
 }
