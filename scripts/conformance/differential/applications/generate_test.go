@@ -71,7 +71,7 @@ func (s *script) mixed() {
 		case action == 6:
 			unread = s.random.IntN(written)
 			s.add("commit", s.pick(everyone...), fmt.Sprint(written-unread-1), "note"+s.below(10))
-			s.add("committed", s.pick(everyone...))
+			s.add("committed", s.pick(metadataReaders...))
 			s.add("resume", s.pick(everyone...))
 		case action == 7:
 			name := s.pick("retention.ms", "retention.bytes", "segment.ms", "delete.retention.ms")

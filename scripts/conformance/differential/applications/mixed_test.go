@@ -15,11 +15,18 @@ import (
 // only write, read and bounds.
 var everyone = []string{"java", "confluent", "kafka-python", "aiokafka", "kafkajs", "franz-go", "sarama", "kafka-go"}
 
+// metadataReaders can show the metadata of any commit. confluent-kafka reads beyond the end of metadata that lacks its
+// own terminating zero, from Kafka too. The verb resume checks that it reads the offset.
+var metadataReaders = slices.DeleteFunc(slices.Clone(everyone), func(name string) bool { return name == "confluent" })
+
 // askEach asks the step's libraries about the topic. It shows the first answer, and those that are not the same.
 func (s *session) askEach(call harness.Call, args ...string) ([]string, error) {
 	libraries := []string{call.Arg(0)}
 	if call.Arg(0) == "everyone" {
 		libraries = everyone
+	}
+	if call.Arg(0) == "everyone" && call.Verb == "committed" {
+		libraries = metadataReaders
 	}
 	var lines []string
 	for i, library := range libraries {

@@ -10,7 +10,8 @@ class Results {
         if (e instanceof ExecutionException || e instanceof InvocationTargetException) return error(e.getCause());
         if (e instanceof Calls.Mistake || e instanceof ReflectiveOperationException) return "mistake " + e;
         System.err.println(e); // The wording is not compared, but helps to understand a difference.
-        if (e.getClass() == KafkaException.class && e.getCause() != null) return error(e.getCause()) + " (wrapped)";
+        // Whether a commit wraps the error of a send depends on a race between the threads of the producer.
+        if (e.getClass() == KafkaException.class && e.getCause() != null) return error(e.getCause());
         return "error " + e.getClass().getSimpleName();
     }
 
