@@ -151,11 +151,11 @@ proto-check: check-go ## Check that the generated gRPC code is up to date
 .PHONY: sim chaos soak fuzz fuzz-kafka test-overload
 
 sim: check-go ## Simulate whole clusters under random faults on a virtual clock; SIM_TIME=5m, SEED= or SIM=name repeats one, RUNS= times, SIM=sick or links has lasting faults, STALLS=1 injects goroutine stalls
-	$(GO) test $(if $(STALLS),-overlay "$$($(GO) run ./scripts/verify/stalls bin/stalls)") -count=1 -timeout 0 -v ./broker/brokertest/sim -run '^TestSchedules$$' -sim.time $(SIM_TIME) -sim.runs $(RUNS) $(if $(SEED),-sim.seed $(SEED)) $(if $(SIM),-sim.scenario $(SIM))
+	$(GO) test $(if $(STALLS),-overlay "$$($(GO) run ./scripts/verify/stalls bin/stalls)") -count=1 -timeout 0 -v ./broker/brokertest/sim -run '^TestSchedules$$' -sim.time $(SIM_TIME) -sim.runs $(RUNS) $(if $(SEED),-sim.seed $(SEED)) $(if $(SIM),-sim.scenario $(SIM)) $(ARGS)
 
 chaos: build ## Inject faults into real brokers and check the result; SCENARIO=kill-leader (or all, list), TIME=20s of faults each, SEED=, REPEAT=, FROM=older binary
 	@$(GO) build -o bin/chaos ./scripts/chaos
-	@./bin/chaos -flotilla bin/flotilla -scenario $(SCENARIO) -time $(TIME) $(if $(SEED),-seed $(SEED)) $(if $(REPEAT),-repeat $(REPEAT)) $(if $(FROM),-from $(FROM))
+	@./bin/chaos -flotilla bin/flotilla -scenario $(SCENARIO) -time $(TIME) $(if $(SEED),-seed $(SEED)) $(if $(REPEAT),-repeat $(REPEAT)) $(if $(FROM),-from $(FROM)) $(ARGS)
 
 soak: build ## Run clients of every protocol under operator steps and kills; SOAK_TIME=20m, SEED=, ARGS=-h for more
 	@cd scripts/chaos/soak && $(GO) build -o ../../../bin/soak .
@@ -219,7 +219,7 @@ bin/replay/flotilla: check-go
 
 conformance-kafka: build ## Test with Kafka clients in five languages (installed into CONFORMANCE_CACHE)
 	./scripts/conformance/kafka/setup
-	cd scripts/conformance/kafka && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 25m -v .
+	cd scripts/conformance/kafka && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 25m -v . $(ARGS)
 
 conformance-kgo: build ## Run franz-go's own tests against a cluster (RECORDS= for its larger ones); ARGS=-kafka-go: those of kafka-go; ARGS='-librdkafka DIR': of librdkafka
 	cd scripts/conformance/kafka && $(GO) run ./suites -flotilla '$(CURDIR)/bin/flotilla' $(if $(RECORDS),-records $(RECORDS)) $(ARGS)
@@ -281,13 +281,13 @@ conformance-sqs: build ## Test with the AWS SDKs for Go and, if installed, Pytho
 	@test ! -x bin/sqs-python/bin/pip || bin/sqs-python/bin/pip install --quiet --disable-pip-version-check --requirement scripts/conformance/sqs/requirements.txt
 	@test -d bin/sqs-java || ! command -v mvn >/dev/null || mvn -q -B -f scripts/conformance/sqs/pom.xml dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/bin/sqs-java'
 	@test -d bin/sqs-js/node_modules || ! command -v npm >/dev/null || { mkdir -p bin/sqs-js && cp scripts/conformance/sqs/package*.json bin/sqs-js && cd bin/sqs-js && npm ci --no-audit --no-fund --ignore-scripts; }
-	cd scripts/conformance/sqs && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' CONFORMANCE_SQS_PYTHON='$(CURDIR)/bin/sqs-python' CONFORMANCE_SQS_JAVA='$(CURDIR)/bin/sqs-java' CONFORMANCE_SQS_JS='$(CURDIR)/bin/sqs-js/node_modules' $(GO) test -count=1 -timeout 10m -v .
+	cd scripts/conformance/sqs && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' CONFORMANCE_SQS_PYTHON='$(CURDIR)/bin/sqs-python' CONFORMANCE_SQS_JAVA='$(CURDIR)/bin/sqs-java' CONFORMANCE_SQS_JS='$(CURDIR)/bin/sqs-js/node_modules' $(GO) test -count=1 -timeout 10m -v . $(ARGS)
 
 conformance-pubsub: build ## Test under broker failures with the Pub/Sub clients for Go and, if installed, Python and Java
 	@test -x bin/pubsub-python/bin/python || ! command -v python3 >/dev/null || python3 -m venv bin/pubsub-python
 	@test ! -x bin/pubsub-python/bin/pip || bin/pubsub-python/bin/pip install --quiet --disable-pip-version-check --requirement scripts/conformance/pubsub/requirements.txt
 	@test -d bin/pubsub-java || ! command -v mvn >/dev/null || mvn -q -B -f scripts/conformance/pubsub/pom.xml dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/bin/pubsub-java'
-	cd scripts/conformance/pubsub && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' CONFORMANCE_PUBSUB_PYTHON='$(CURDIR)/bin/pubsub-python' CONFORMANCE_PUBSUB_JAVA='$(CURDIR)/bin/pubsub-java' $(GO) test -count=1 -timeout 10m -v .
+	cd scripts/conformance/pubsub && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' CONFORMANCE_PUBSUB_PYTHON='$(CURDIR)/bin/pubsub-python' CONFORMANCE_PUBSUB_JAVA='$(CURDIR)/bin/pubsub-java' $(GO) test -count=1 -timeout 10m -v . $(ARGS)
 
 conformance-registry: build ## Run Confluent's Python serializers and franz-go's registry client while brokers are killed
 	@test -x bin/registry-python/bin/python || python3 -m venv bin/registry-python
@@ -338,6 +338,16 @@ test-kubernetes: build ## Test the Helm chart under load in a private Kubernetes
 	$(GO) -C scripts/deploy/release run . image -binary ../../../bin/flotilla -tag localhost/flotilla:test -out ../../../bin/kubernetes/flotilla.tar
 	$(GO) -C scripts/deploy/release run . image -binary ../../../bin/kubernetes/pause -tag localhost/pause:test -out ../../../bin/kubernetes/pause.tar
 	./scripts/verify/kubernetes/isolate bin/kubernetes bin/kubernetes/kubernetes $(ARGS)
+
+##@ Run every night
+NIGHTLY := race sim chaos fuzz conformance examples upgrade
+.PHONY: nightly $(NIGHTLY:%=nightly-%)
+
+nightly: ## Run nightly-race, -sim, -chaos, -fuzz, -conformance, -examples and -upgrade, and list their results; takes hours
+	@GO='$(GO)' ./scripts/verify/nightly $(NIGHTLY)
+
+$(NIGHTLY:%=nightly-%): nightly-%:
+	@GO='$(GO)' ./scripts/verify/nightly $*
 
 ##@ Measure
 .PHONY: bench bench-console bench-counts bench-declare bench-peers bench-queues bench-tables bench-tiering bench-mirror memory recovery schedule scale scale-calibrate pgo

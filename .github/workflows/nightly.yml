@@ -1,0 +1,76 @@
+# Runs each part of 'make nightly' as a job of its own. See docs/internals/testing.md.
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: nightly-${{ github.ref }}
+
+jobs:
+  part:
+    name: ${{ matrix.part }}
+    runs-on: ubuntu-24.04
+    # Each part has a shorter limit on its step, so that the evidence of a hang is still uploaded.
+    timeout-minutes: 270
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { part: race, minutes: 180 }
+          - { part: sim, minutes: 60 }
+          - { part: chaos, minutes: 120, packages: iproute2 strace, root: true }
+          - { part: fuzz, minutes: 240 }
+          - { part: conformance, minutes: 150, packages: kcat mosquitto-clients, clients: true }
+          - { part: examples, minutes: 45, packages: iproute2 kcat mosquitto-clients, clients: true }
+          - { part: upgrade, minutes: 60 }
+    env:
+      PART: ${{ matrix.part }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the upgrade builds the last release from its commit
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          check-latest: true
+          cache-dependency-path: "**/go.sum"
+      # The image has a C compiler, Java 17, Maven, Node.js and conda.
+      - uses: actions/setup-python@v6
+        if: matrix.clients
+        with:
+          python-version: "3.11"
+      - name: Install packages
+        if: matrix.packages
+        run: |
+          sudo apt-get update -q
+          sudo apt-get install -q -y --no-install-recommends ${{ matrix.packages }}
+      - name: Install grpcurl
+        if: matrix.part == 'examples'
+        run: go install github.com/fullstorydev/grpcurl/cmd/grpcurl@v1.9.3
+      - name: Allow the user namespaces in which the examples and the tests of full disks run
+        if: matrix.clients
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - name: Run
+        if: ${{ !matrix.root }}
+        timeout-minutes: ${{ matrix.minutes }}
+        run: make "nightly-$PART"
+      - name: Run as root
+        if: matrix.root
+        timeout-minutes: ${{ matrix.minutes }}
+        run: sudo env "PATH=$PATH" make "nightly-$PART"
+      - name: Make the evidence readable
+        if: failure() && matrix.root
+        run: sudo chown -R "$USER" bin/nightly
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: nightly-${{ matrix.part }}
+          path: bin/nightly
+          retention-days: 30
