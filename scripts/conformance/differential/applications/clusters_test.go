@@ -79,6 +79,7 @@ func (w *world) startFlotilla(t *testing.T) *harness.Server {
 		t.Fatal(err)
 	}
 	w.flotilla = cluster
+	harness.KeepOnFailure(t, "cluster", filepath.Dir(cluster.Dir(0)))
 	server := &harness.Server{
 		Addrs: map[string][]string{"kafka": cluster.KafkaAddrs(), "grpc": cluster.Addrs()},
 		Facts: map[string]string{"binary": binary},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -18,6 +19,9 @@ type runner struct {
 	server *Server
 	// use is locked for reading by each scenario, and for writing by an exclusive one.
 	use sync.RWMutex
+
+	evidenceDir string       // where compare keeps the evidence of a difference; empty: nowhere
+	failures    atomic.Int64 // counted only with an evidenceDir
 }
 
 var errNoPlugin = errors.New("the real server lacks a plugin")
@@ -27,7 +31,7 @@ func (r *runner) lacks(s Scenario) bool {
 }
 
 // run opens a session, and calls each for the steps in turn until it returns false.
-func (r *runner) run(ctx context.Context, s Scenario, each func(i int, session Session) bool) error {
+func (r *runner) run(ctx context.Context, s Scenario, namespace string, each func(i int, session Session) bool) error {
 	if r.lacks(s) {
 		return errNoPlugin
 	}
@@ -37,7 +41,7 @@ func (r *runner) run(ctx context.Context, s Scenario, each func(i int, session S
 	}
 	lock.Lock()
 	defer lock.Unlock()
-	session, err := r.suite.Open(ctx, r.server, newNamespace())
+	session, err := r.suite.Open(ctx, r.server, namespace)
 	if err != nil {
 		return fmt.Errorf("open a session: %w", err)
 	}
@@ -53,7 +57,7 @@ func (r *runner) run(ctx context.Context, s Scenario, each func(i int, session S
 // record returns the scenario with the server's answers in Step.Real.
 func (r *runner) record(ctx context.Context, s Scenario, p pace) (Scenario, error) {
 	s = s.withSteps(s.Steps)
-	err := r.run(ctx, s, func(i int, session Session) bool {
+	err := r.run(ctx, s, newNamespace(), func(i int, session Session) bool {
 		s.Steps[i].Real = do(session, Call{Step: s.Steps[i], Context: ctx, pace: p})
 		return true
 	})
@@ -67,7 +71,8 @@ type Difference struct {
 	// Want is the expected answer, and Got is the one that was given.
 	Want, Got []string
 
-	overrun string // see timeLimit
+	overrun  string // see timeLimit
+	evidence string // see keepEvidence
 }
 
 // Step returns the step that differs.
@@ -78,14 +83,15 @@ func (d Difference) String() string {
 	if d.overrun != "" {
 		text += "  " + d.overrun + "\n"
 	}
-	return text
+	return text + d.evidence
 }
 
 // compare returns the first difference from the scenario's answers, or nil.
 func (r *runner) compare(ctx context.Context, s Scenario, p pace) (*Difference, error) {
 	var found *Difference
 	var limit timeLimit
-	err := r.run(ctx, s, func(i int, session Session) bool {
+	namespace := newNamespace()
+	err := r.run(ctx, s, namespace, func(i int, session Session) bool {
 		want := s.Steps[i].expected()
 		if r.server.Real {
 			want = s.Steps[i].Real
@@ -95,6 +101,9 @@ func (r *runner) compare(ctx context.Context, s Scenario, p pace) (*Difference, 
 		limit.note(s.Steps[i], i+1, time.Now().Add(-unchanged))
 		if !slices.Equal(got, want) {
 			found = &Difference{Steps: s.Steps[:i+1], Want: want, Got: got, overrun: limit.overrun}
+		}
+		if found != nil && (found.overrun == "" || s.Exclusive) { // Otherwise a second attempt follows.
+			found.evidence = r.keepEvidence(ctx, s, namespace, *found)
 		}
 		return found == nil
 	})

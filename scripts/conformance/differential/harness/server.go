@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -115,8 +116,15 @@ func Binary(t *testing.T) string {
 func StartDev(t *testing.T, flags ...string) *Server {
 	t.Helper()
 	binary := Binary(t)
-	args := append([]string{"dev", "--dir", t.TempDir(), "--port-base", "0", "--log-level", "warn"}, flags...)
+	if !slices.Contains(flags, "--dir") {
+		flags = append(flags, "--dir", t.TempDir())
+	}
+	dir := flags[slices.Index(flags, "--dir")+1]
+	args := append([]string{"dev", "--port-base", "0", "--log-level", "warn"}, flags...)
 	process := StartProcess(t, exec.Command(binary, args...))
+	name := "dev-" + filepath.Base(dir)
+	KeepOnFailure(t, name, dir)
+	KeepOnFailure(t, name+".log", process.log)
 	server := &Server{Addrs: map[string][]string{}, Facts: map[string]string{"binary": binary}}
 	process.Await("the ready line", func() bool {
 		for line := range strings.Lines(process.Output()) {

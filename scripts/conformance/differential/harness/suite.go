@@ -17,6 +17,7 @@ var (
 	seedsFlag  = flag.Int("seeds", 50, "with -real: how many generated scenarios to compare")
 	seedFlag   = flag.Uint64("seed", 0, "with -real: the first seed; 0: one that is taken from the clock")
 	shrinkFlag = flag.Int("shrink", 3, "with -real: how many kinds of differences to shrink")
+	repeatFlag = flag.Int("repeat", 1, "how often to replay each golden trace, several at a time")
 	surveyFlag = flag.Bool("survey", false, "replay each golden trace once, and report all of its steps that differ")
 )
 
@@ -89,7 +90,9 @@ func Run(t *testing.T, suite Suite) {
 		return
 	}
 	e := explorer{suite: &suite, reference: reference, flotilla: &runner{suite: &suite, server: suite.startFlotilla(t)}}
-	t.Run("Replay", func(t *testing.T) { replay(t, e.flotilla, files) })
+	t.Run("Replay", func(t *testing.T) {
+		replay(t, &runner{suite: &suite, server: e.flotilla.server, evidenceDir: *evidenceFlag}, files)
+	})
 	if *realFlag && suite.Migrate != nil {
 		t.Run("Migrate", func(t *testing.T) { suite.Migrate(t, reference.server, e.flotilla.server) })
 	}
@@ -164,9 +167,13 @@ func replay(t *testing.T, flotilla *runner, files []traceFile) {
 		report := func(first Difference) { reportAttempt(t, flotilla.suite.Server, first) }
 		if *surveyFlag {
 			survey(t, flotilla, *s)
-		} else if err := flotilla.replay(t.Context(), *s, report); err != nil {
-			t.Errorf("Flotilla differs from %s in %s: %v", flotilla.suite.Server, file.path, err)
+			return
 		}
+		inParallel(*repeatFlag, flotilla.suite.parallel(), func(int) {
+			if err := flotilla.replay(t.Context(), *s, report); err != nil {
+				t.Errorf("Flotilla differs from %s in %s: %v", flotilla.suite.Server, file.path, err)
+			}
+		})
 	})
 }
 
