@@ -1,6 +1,7 @@
 package datafile
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -25,7 +26,7 @@ type input struct {
 	file   *parquet.File
 	// sources has an entry for each leaf of the layout.
 	sources []source
-	batch   []parquet.Value
+	values  listCursor
 	pace    func() error
 }
 
@@ -56,7 +57,7 @@ func recoverCorruption(err *error) {
 // openInput reads a file of at most wholeBytes with one request.
 func openInput(ctx context.Context, cfg Config, l *layout, f format.DataFile, wholeBytes int64) (_ *input, err error) {
 	defer recoverCorruption(&err)
-	in := &input{reader: &rangeReader{ctx: ctx, files: cfg.Files, file: f}, batch: make([]parquet.Value, batchValues),
+	in := &input{reader: &rangeReader{ctx: ctx, files: cfg.Files, file: f},
 		pace: func() error { return cfg.pace(ctx) }}
 	in.file, err = openFooter(in.reader, wholeBytes)
 	if err != nil {
@@ -96,7 +97,7 @@ func openFooter(r *rangeReader, wholeBytes int64) (*parquet.File, error) {
 		return nil, err
 	}
 	file, err := parquet.OpenFile(r, f.Bytes, parquet.SkipMagicBytes(true), parquet.SkipPageIndex(true),
-		parquet.SkipBloomFilters(true))
+		parquet.SkipBloomFilters(true), boundedCodecs)
 	if err != nil {
 		return nil, err
 	}
@@ -203,6 +204,14 @@ func (in *input) groupMemory(index int) int64 {
 func (in *input) readGroup(index int) (_ inputGroup, err error) {
 	defer recoverCorruption(&err)
 	metadata := &in.file.Metadata().RowGroups[index]
+	for i := range metadata.Columns {
+		chunk := &metadata.Columns[i].MetaData
+		err := cmp.Or(within("bytes in a column chunk", chunk.TotalUncompressedSize, maxRangeBytes),
+			within("values in a column chunk", chunk.NumValues, maxRangeBytes))
+		if err != nil {
+			return inputGroup{}, err
+		}
+	}
 	if size := in.groupMemory(index); size > maxRangeBytes {
 		return inputGroup{}, fmt.Errorf("a row group has %d bytes, and the limit is %d", size, maxRangeBytes)
 	}
@@ -210,9 +219,8 @@ func (in *input) readGroup(index int) (_ inputGroup, err error) {
 		return inputGroup{}, err
 	}
 	group := inputGroup{rows: metadata.NumRows, sources: in.sources}
-	for i, chunk := range in.file.RowGroups()[index].ColumnChunks() {
-		size := min(cellBytes(&metadata.Columns[i].MetaData), maxRangeBytes)
-		cells, err := in.readChunk(make([]byte, 0, size), chunk)
+	for i, leaf := range appendLeaves(nil, in.file.Root()) {
+		cells, err := in.readChunk(index, leaf)
 		if err != nil {
 			return inputGroup{}, fmt.Errorf("read column %d of row group %d: %w", i, index, err)
 		}
@@ -221,16 +229,27 @@ func (in *input) readGroup(index int) (_ inputGroup, err error) {
 	return group, nil
 }
 
-func (in *input) readChunk(cells []byte, chunk parquet.ColumnChunk) ([]byte, error) {
-	r := parquet.NewColumnChunkValueReader(chunk)
-	defer r.Close()
-	isDecimal := decimalOf(chunk.Type()) != nil
-	for left := chunk.NumValues(); ; {
-		n, err := r.ReadValues(in.batch)
-		for _, v := range in.batch[:n] {
-			cells = appendValue(cells, v, isDecimal)
-		}
-		left -= int64(n)
+func appendLeaves(leaves []*parquet.Column, c *parquet.Column) []*parquet.Column {
+	if c.Leaf() {
+		return append(leaves, c)
+	}
+	for _, part := range c.Columns() {
+		leaves = appendLeaves(leaves, part)
+	}
+	return leaves
+}
+
+// readChunk returns at most cellBytes, which is enough for the plain encoding that Writers use.
+func (in *input) readChunk(group int, leaf *parquet.Column) ([]byte, error) {
+	chunk := &in.file.Metadata().RowGroups[group].Columns[leaf.Index()].MetaData
+	pages := openPages(in.reader, in.file, group, leaf, chunk.NumValues, new(int64))
+	r := &in.values
+	*r = listCursor{column: &columnCursor{pages: pages}}
+	defer r.column.close()
+	size, isDecimal := cellBytes(chunk), decimalOf(leaf.Type()) != nil
+	cells := make([]byte, 0, size)
+	for left := chunk.NumValues; ; {
+		err := r.fill()
 		ended := errors.Is(err, io.EOF)
 		switch {
 		case ended && left == 0:
@@ -240,6 +259,13 @@ func (in *input) readChunk(cells []byte, chunk parquet.ColumnChunk) ([]byte, err
 		case err != nil:
 			return nil, err
 		}
+		for _, v := range r.unread {
+			cells = appendValue(cells, v, isDecimal)
+			if int64(len(cells)) > size {
+				return nil, fmt.Errorf("the values take more than the %d bytes that the footer implies", size)
+			}
+		}
+		left -= int64(len(r.unread))
 		if err := in.pace(); err != nil {
 			return nil, err
 		}

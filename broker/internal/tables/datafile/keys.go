@@ -143,8 +143,9 @@ func (s *KeyScan) passesFilter(p *projection, g rowGroup, filters *readAhead) (b
 		return true, nil
 	}
 	offset := p.file.Metadata().RowGroups[g.index].Columns[keys.Column()].MetaData.BloomFilterOffset
-	if err := filters.checkFilter(offset); err != nil {
-		return false, err
+	usable, err := filters.checkFilter(offset)
+	if err != nil || !usable {
+		return true, err
 	}
 	filter, err := keys.BloomFilterFrom(filters)
 	if errors.Is(err, parquet.ErrMissingBloomFilter) {

@@ -1,7 +1,6 @@
 package datafile
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -89,9 +88,8 @@ func (p *projection) chunk(g rowGroup, leaf *parquet.Column) *parquet.FileColumn
 func (p *projection) span(g rowGroup, leaves ...*parquet.Column) (start, end int64) {
 	start = p.file.Size()
 	for _, leaf := range leaves {
-		chunk := &p.file.Metadata().RowGroups[g.index].Columns[leaf.Index()].MetaData
-		from := cmp.Or(chunk.DictionaryPageOffset, chunk.DataPageOffset)
-		start, end = min(start, from), max(end, from+chunk.TotalCompressedSize)
+		from, to := chunkRange(p.file, g.index, leaf)
+		start, end = min(start, from), max(end, to)
 	}
 	return start, end
 }
@@ -135,9 +133,9 @@ func (p *projection) fetch(groups []rowGroup) (windows []*rangeReader, _ error) 
 
 func (p *projection) visitGroup(g rowGroup, window *rangeReader, visit func(rowGroup, []columnCursor) error) error {
 	cursors := make([]columnCursor, len(p.leaves))
+	var held int64
 	for i, leaf := range p.leaves {
-		start, end := p.span(g, leaf)
-		pages := p.chunk(g, leaf).PagesFrom(&checkedPages{readAhead{*window, end}, start})
+		pages := openPages(window, p.file, g.index, leaf, pageValuesMax, &held)
 		cursors[i] = columnCursor{pages: pages, defined: byte(leaf.MaxDefinitionLevel()), end: g.first}
 		defer cursors[i].close()
 	}
@@ -151,12 +149,18 @@ type readAhead struct {
 }
 
 func (r *readAhead) ReadAt(p []byte, offset int64) (int, error) {
-	if length := int64(len(p)); !r.covers(offset, length) {
+	data, err := r.bytesAt(offset, int64(len(p)))
+	return copy(p, data), err
+}
+
+// bytesAt returns a part of the window, which the caller must not change.
+func (r *readAhead) bytesAt(offset, length int64) ([]byte, error) {
+	if !r.covers(offset, length) {
 		if err := r.load(offset, max(length, min(readAheadBytes, r.end-offset))); err != nil {
-			return 0, err
+			return nil, err
 		}
 	}
-	return r.rangeReader.ReadAt(p, offset)
+	return r.window[offset-r.start:][:length], nil
 }
 
 // columnCursor returns the values of one column of a row group, for rows in ascending order. It decodes nothing before

@@ -8,7 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/tables/format"
 )
 
-// maxRangeBytes limits a footer and a row group of an input, so that a corrupt length cannot exhaust the memory.
+// maxRangeBytes limits a decoded footer, a row group of an input, and the pages that are read together.
 const maxRangeBytes = 256 << 20
 
 // rangeReader reads a file of the table through a window, so that many small reads take one request.

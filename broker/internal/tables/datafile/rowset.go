@@ -80,6 +80,9 @@ func (s RowSet) Pack() (p PackedRows) {
 // Empty reports whether there is no position.
 func (p PackedRows) Empty() bool { return p.dense == nil && p.gaps == nil }
 
+// MemoryBytes is the memory of the positions.
+func (p PackedRows) MemoryBytes() int64 { return int64(8*cap(p.dense) + cap(p.gaps)) }
+
 // Unpack returns a new set for a file with that many rows.
 func (p PackedRows) Unpack(rows int64) RowSet {
 	s := NewRowSet(rows)

@@ -12,6 +12,8 @@ import (
 	"io"
 
 	"github.com/parquet-go/parquet-go"
+
+	"github.com/flotilla-log/flotilla/broker/internal/tables/format"
 )
 
 const (
@@ -19,7 +21,10 @@ const (
 	footerBytesMax = 64 << 20
 	// footerPartsMax limits the row groups, columns and column chunks of a file.
 	footerPartsMax = 1 << 20
-	pageValuesMax  = 1 << 24
+	// A decoded footer takes about partBytes for each of those, and elementBytes for each element of a list.
+	partBytes, elementBytes = 640, 32
+	// ownFooterFactor bounds the ratio of that estimate to the length of a footer that Flotilla has written.
+	ownFooterFactor = 40
 	// trailerBytes follow the footer. They have its length, and the magic bytes.
 	trailerBytes = 8
 )
@@ -27,8 +32,8 @@ const (
 // These are fields of Parquet's FileMetaData.
 const columnPath, leafTypePath, childrenPath, groupPath, chunkPath = 0x02, 0x0201, 0x0205, 0x04, 0x0401
 
-// These are fields of Parquet's PageHeader.
-const pageBytesPath, storedBytesPath, valuesPath, entriesPath, valuesV2Path = 0x02, 0x03, 0x0501, 0x0701, 0x0801
+// gzipFilterPath is a field that parquet-go adds to Parquet's BloomFilterHeader.
+const gzipFilterPath = 0x0402
 
 func within(what string, n, limit int64) error {
 	if n < 0 || n > limit {
@@ -54,20 +59,28 @@ func checkFooter(r *rangeReader) error {
 	if err := r.load(start, length+trailerBytes); err != nil {
 		return err
 	}
-	_, err := walkThrift(r.window[start-r.start:][:length], new(footerCounts).visit)
+	counts := footerCounts{memoryMax: maxRangeBytes}
+	if format.IsOwn(r.file.URI) { // Only the memory of its writer has limited the file's column chunks.
+		counts.memoryMax = max(counts.memoryMax, ownFooterFactor*length)
+	}
+	_, err := walkThrift(r.window[start-r.start:][:length], counts.visit)
 	return err
 }
 
 type footerCounts struct {
-	parts, leaves, groups int64
+	parts, leaves, groups, elements int64
+	memoryMax                       int64
 	// open has the number of children that are yet to begin, for each column around the current one.
 	open []int64
 }
 
 func (c *footerCounts) visit(path thriftPath, n int64) error {
 	switch path {
+	case listPath:
+		c.elements += n
 	case columnPath:
 		c.beginColumn()
+		c.elements += int64(len(c.open)) // Each column gets a list of the names around it.
 	case leafTypePath:
 		c.leaves++
 	case childrenPath:
@@ -79,8 +92,10 @@ func (c *footerCounts) visit(path thriftPath, n int64) error {
 	default:
 		return nil
 	}
+	parts := c.groups + max(c.parts, c.leaves*c.groups)
 	return cmp.Or(within("levels of columns", int64(len(c.open)), parquet.MaxColumnDepth),
-		within("row groups, columns and column chunks", c.groups+max(c.parts, c.leaves*c.groups), footerPartsMax))
+		within("row groups, columns and column chunks", parts, footerPartsMax),
+		within("bytes in its decoded footer", parts*partBytes+c.elements*elementBytes, c.memoryMax))
 }
 
 func (c *footerCounts) beginColumn() {
@@ -107,49 +122,16 @@ func (r *readAhead) walkHeader(offset int64, visit func(thriftPath, int64) error
 	return walkThrift(r.window[offset-r.start:], visit)
 }
 
-// checkFilter checks the header of a Bloom filter. The offset 0 means that there is none.
-func (r *readAhead) checkFilter(offset int64) error {
+// checkFilter checks the header of a Bloom filter. The offset 0 means that there is none. A compressed filter is not
+// usable, because its header lacks the size after decompression.
+func (r *readAhead) checkFilter(offset int64) (usable bool, err error) {
 	if offset == 0 {
-		return nil
+		return false, nil
 	}
-	_, err := r.walkHeader(offset, func(thriftPath, int64) error { return nil })
-	return err
-}
-
-// checkedPages reads a column chunk, and returns no byte of a page whose header it has not checked.
-type checkedPages struct {
-	readAhead
-	// next is the offset of the first header that is not checked.
-	next int64
-}
-
-func (r *checkedPages) ReadAt(p []byte, offset int64) (int, error) {
-	n, err := r.readAhead.ReadAt(p, offset)
-	for err == nil && r.next < offset+int64(n) {
-		err = r.checkPage()
-	}
-	if err != nil {
-		return 0, err
-	}
-	return n, nil
-}
-
-func (r *checkedPages) checkPage() error {
-	var stored int64
-	length, err := r.walkHeader(r.next, func(path thriftPath, n int64) error {
-		switch path {
-		case storedBytesPath:
-			stored = n
-			return within("compressed bytes in a page", n, maxRangeBytes)
-		case pageBytesPath:
-			return within("bytes in a page", n, maxRangeBytes)
-		case valuesPath, entriesPath, valuesV2Path:
-			return within("values in a page", n, pageValuesMax)
-		}
+	usable = true
+	_, err = r.walkHeader(offset, func(path thriftPath, _ int64) error {
+		usable = usable && path != gzipFilterPath
 		return nil
 	})
-	if err == nil {
-		r.next += int64(length) + stored
-	}
-	return err
+	return usable, err
 }

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/parquet-go/parquet-go"
-	"github.com/parquet-go/parquet-go/encoding/thrift"
 	parquetformat "github.com/parquet-go/parquet-go/format"
 
 	"github.com/flotilla-log/flotilla/broker/internal/tables/columns"
@@ -22,21 +21,13 @@ func TestAMalformedFileIsAnError(t *testing.T) {
 	ids, err := FindRecordColumns(cfg.Schema)
 	check(t, err)
 	valid := files.data[f.URI]
-	encode := func(v any) []byte {
-		data, err := thrift.Marshal(new(thrift.CompactProtocol), v)
-		check(t, err)
-		return data
-	}
-	withFooter := func(body, footer []byte) []byte {
-		return slices.Concat(body, footer, binary.LittleEndian.AppendUint32(nil, uint32(len(footer))), []byte("PAR1"))
-	}
 	// changed puts more bytes after the valid file, and then a changed footer.
 	changed := func(more []byte, change func(*parquetformat.FileMetaData, *parquetformat.ColumnMetaData)) []byte {
 		file, err := parquet.OpenFile(bytes.NewReader(valid), f.Bytes)
 		check(t, err)
 		m := file.Metadata()
 		change(m, &m.RowGroups[0].Columns[findLeaf(file.Root(), ids.Key).Index()].MetaData)
-		return withFooter(slices.Concat(valid, more), encode(m))
+		return withFooter(slices.Concat(valid, more), encodeThrift(t, m))
 	}
 	withPage := func(page []byte) []byte {
 		return changed(page, func(_ *parquetformat.FileMetaData, keys *parquetformat.ColumnMetaData) {
@@ -46,8 +37,9 @@ func TestAMalformedFileIsAnError(t *testing.T) {
 	nested := bytes.Repeat([]byte{0xfc}, 8<<20) // Each byte begins a struct in an unknown field.
 	for name, data := range map[string][]byte{
 		"footer":      withFooter(valid, nested),
+		"long list":   withFooter(valid, binary.AppendUvarint([]byte{0x59, 0xfc}, 10<<20)), // of keys and values
 		"page header": withPage(nested),
-		"page size":   withPage(encode(&parquetformat.PageHeader{CompressedPageSize: math.MaxInt32})),
+		"page size":   withPage(encodeThrift(t, &parquetformat.PageHeader{CompressedPageSize: math.MaxInt32})),
 		"filter": changed(nested, func(_ *parquetformat.FileMetaData, keys *parquetformat.ColumnMetaData) {
 			keys.BloomFilterOffset = f.Bytes
 		}),

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"math"
 
 	"github.com/parquet-go/parquet-go/encoding/thrift"
 )
@@ -15,8 +16,11 @@ const thriftDepthMax = 32
 // thriftPath has a byte for the ID of each field on the way to a value. So 0x0205 is field 5 of field 2.
 type thriftPath uint64
 
-// walkThrift reads a struct in Thrift's compact protocol, and returns its length. It visits each integer, and with the
-// value 0 the start of each struct.
+// listPath stands for the length of any list. No field has this path, because no ID is 0.
+const listPath thriftPath = 0x0100
+
+// walkThrift reads a struct in Thrift's compact protocol, and returns its length. It visits each integer, the length
+// of each list, and with the value 0 the start of each struct.
 func walkThrift(data []byte, visit func(thriftPath, int64) error) (int, error) {
 	w := thriftWalker{rest: data, visit: visit}
 	w.value(thrift.STRUCT, 0, 0)
@@ -95,6 +99,7 @@ func (w *thriftWalker) elements(path thriftPath, depth int) {
 	if short == 0x0f {
 		count = w.unsigned()
 	}
+	w.check(w.visit(listPath, int64(min(count, math.MaxInt32))))
 	for ; count > 0 && w.err == nil; count-- {
 		w.value(t, path, depth)
 	}

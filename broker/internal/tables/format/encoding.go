@@ -12,6 +12,9 @@ const (
 	// nestingMax limits the depth of a metadata file's JSON, in which each struct takes three levels. iceberg-go parses
 	// a type once for each type around it.
 	nestingMax = 400
+	// elementsMax limits the elements of all lists, each of which may become a struct however short it is. Fields,
+	// snapshots and entries of logs take more than 32 bytes, so a valid file reaches MetadataBytesMax first.
+	elementsMax = MetadataBytesMax / 32
 	// noSnapshot is the current-snapshot-id of an empty table. Some writers leave the field out, or write null.
 	noSnapshot = -1
 )
@@ -81,8 +84,9 @@ func checkLimits(data []byte) error {
 	if len(data) > MetadataBytesMax {
 		return fmt.Errorf("the metadata exceeds the limit of %d MiB", MetadataBytesMax>>20)
 	}
-	depth, inString := 0, false
-	for i := 0; i < len(data) && depth <= nestingMax; i++ {
+	var open []byte // the brackets and braces around the position
+	elements, inString := 0, false
+	for i := 0; i < len(data) && len(open) <= nestingMax; i++ {
 		switch c := data[i]; {
 		case c == '"':
 			inString = !inString
@@ -90,12 +94,18 @@ func checkLimits(data []byte) error {
 			i++
 		case inString:
 		case c == '{' || c == '[':
-			depth++
+			open = append(open, c)
+		case len(open) == 0:
 		case c == '}' || c == ']':
-			depth--
+			open = open[:len(open)-1]
+		case c == ',' && open[len(open)-1] == '[':
+			elements++
 		}
 	}
-	if depth > nestingMax {
+	if elements >= elementsMax {
+		return fmt.Errorf("the lists of the metadata have more than %d elements", elementsMax)
+	}
+	if len(open) > nestingMax {
 		return fmt.Errorf("the metadata is nested more than %d levels deep", nestingMax)
 	}
 	return nil

@@ -101,6 +101,10 @@ func TestInvalidMetadata(t *testing.T) {
 	if _, err := ParseMetadata(make([]byte, MetadataBytesMax+1)); !strings.Contains(err.Error(), "32 MiB") {
 		t.Errorf("a large file gives %v", err)
 	}
+	long := `{"format-version":2,"snapshots":[` + strings.Repeat("{},", elementsMax) + "{}]}"
+	if _, err := ParseMetadata([]byte(long)); err == nil || !strings.Contains(err.Error(), "elements") {
+		t.Errorf("a long list gives %v", err)
+	}
 }
 
 // checkRoundTrip requires that what Flotilla accepts can be written, and reads back the same.

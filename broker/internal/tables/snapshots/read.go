@@ -64,7 +64,9 @@ func readList(ctx context.Context, fs format.Files, s *format.Snapshot) ([]icebe
 		return nil, err
 	}
 	defer body.Close()
-	list, err := recovering(func() ([]iceberg.ManifestFile, error) { return iceberg.ReadManifestList(body) })
+	content := newContainer(body, listLimits)
+	defer content.close()
+	list, err := recovering(func() ([]iceberg.ManifestFile, error) { return iceberg.ReadManifestList(content) })
 	if err != nil {
 		return nil, err
 	}
@@ -171,7 +173,9 @@ func scan(ctx context.Context, fs format.Files, manifest iceberg.ManifestFile,
 		return err
 	}
 	defer body.Close()
-	r, err := recovering(func() (*iceberg.ManifestReader, error) { return newReader(manifest, body) })
+	content := newContainer(body, manifestLimits)
+	defer content.close()
+	r, err := recovering(func() (*iceberg.ManifestReader, error) { return newReader(manifest, content) })
 	if err != nil {
 		return err
 	}

@@ -188,9 +188,9 @@ func (c *Child) Finish(ctx context.Context, operation string, now time.Time) (fo
 	if err := iceberg.WriteManifestList(formatVersion, &buf, s.ID, s.ParentID, &s.SequenceNumber, 0, list); err != nil {
 		return format.Snapshot{}, fmt.Errorf("encode a manifest list: %w", err)
 	}
-	if buf.Len() > listBytesMax {
-		return format.Snapshot{}, fmt.Errorf("the list of the table's %d manifests is larger than %d MiB; merge them",
-			len(list), listBytesMax>>20)
+	if err := checkList(buf.Bytes()); err != nil {
+		return format.Snapshot{}, fmt.Errorf("the list of the table's %d manifests is too large; merge them: %w",
+			len(list), err)
 	}
 	if err := c.fs.Create(ctx, s.ManifestList, buf.Bytes()); err != nil {
 		return format.Snapshot{}, fmt.Errorf("write the manifest list %s: %w", s.ManifestList, err)
