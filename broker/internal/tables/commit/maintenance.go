@@ -137,7 +137,8 @@ func (c *committer) runTask(ctx context.Context, name string, outcome *problem,
 		limited, cancel := context.WithTimeout(ctx, maintenanceMax)
 		defer cancel()
 		cfg := maintain.Config{Files: worker.Files(c.files), Now: c.Now,
-			MemoryBytes: worker.MemoryBytes(), FileBytes: worker.FileBytes(), Pace: worker.Pace}
+			MemoryBytes: worker.MemoryBytes(), FileBytes: worker.FileBytes(), Pace: worker.Pace,
+			Charge: worker.ChargeMemory}
 		err = c.Panics.Call(panics.Background, c.src.Topic, func() error { return task(limited, cfg) })
 	}
 	if ctx.Err() != nil || errors.Is(err, errSuspended) {

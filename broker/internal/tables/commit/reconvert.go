@@ -176,7 +176,8 @@ func (c *committer) turnConfig(ctx context.Context, worker *convert.Worker) (cfg
 	cfg.Limit = min(c.workMax(), convert.CallMax)
 	cfg.Read = datafile.Config{Files: worker.Files(c.files), Schema: schemaForRows(m), Spec: m.Spec(), TableUUID: m.UUID,
 		MemoryBytes: worker.MemoryBytes() / 2, FileBytes: worker.FileBytes(), Pace: worker.Pace}
-	cfg.Editor, err = edit.Open(ctx, edit.Config{Files: cfg.Read.Files, Pace: worker.Pace}, m)
+	cfg.Editor, err = edit.Open(ctx, edit.Config{Files: cfg.Read.Files, Pace: worker.Pace,
+		Charge: worker.ChargeMemory}, m)
 	if err != nil {
 		return cfg, err
 	}

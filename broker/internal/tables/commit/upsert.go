@@ -124,11 +124,14 @@ func (c *committer) upsertTurn(ctx context.Context, p *pending, u *upsertProgres
 	m := c.table.Metadata
 	cfg := datafile.Config{Files: worker.Files(c.files), Schema: m.Schema(), TableUUID: m.UUID, KeyFilter: true,
 		MemoryBytes: worker.MemoryBytes(), FileBytes: worker.FileBytes(), Pace: worker.Pace}
-	e, err := p.edit(searching, cfg, m)
+	e, err := p.edit(searching, cfg, m, worker)
 	if err != nil {
 		return nil, err
 	}
+	earlier := p.search.MemoryBytes()
+	worker.ChargeMemory(earlier)
 	done, err := p.search.Run(searching, cfg, e.Files(), searchTurn)
+	worker.ChargeMemory(p.search.MemoryBytes() - earlier)
 	if !done {
 		return nil, err
 	}
@@ -177,8 +180,9 @@ func (p *pending) deleteRows(ctx context.Context, e *edit.Editor, worker *conver
 }
 
 // edit begins a child of the current snapshot with the pending files, and the search if there is none yet.
-func (p *pending) edit(ctx context.Context, cfg datafile.Config, m *format.Metadata) (*edit.Editor, error) {
-	e, err := edit.Open(ctx, edit.Config{Files: cfg.Files, Pace: cfg.Pace}, m)
+func (p *pending) edit(ctx context.Context, cfg datafile.Config, m *format.Metadata, worker *convert.Worker,
+) (*edit.Editor, error) {
+	e, err := edit.Open(ctx, edit.Config{Files: cfg.Files, Pace: cfg.Pace, Charge: worker.ChargeMemory}, m)
 	if err != nil {
 		return nil, err
 	}

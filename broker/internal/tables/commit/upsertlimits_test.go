@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/tables/convert"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/format"
 )
 
@@ -35,6 +36,26 @@ func TestACommitMayDeleteFromManyFiles(t *testing.T) {
 		w.start()
 		w.pass(3 * upsertStepMax)
 		w.expectLatest(want...)
+	})
+}
+
+func TestThePoolCountsWhatACommitHoldsBeyondItsShare(t *testing.T) {
+	const share = 32 << 20
+	inUpsertWorld(t, 1, func(w *world) {
+		w.cfg.Budget = convert.NewBudget(1, 2*share)
+		w.cfg.Open = func(location string) (format.Files, error) {
+			files, err := w.house.Open(location)
+			return slowDeletes{files}, err
+		}
+		w.put(0, "a v=1", "a v=2")
+		w.start()
+		w.pass(upsertStepMax / 6)
+		during, _ := w.cfg.Budget.Usage()
+		w.pass(upsertStepMax)
+		w.expectLatest("a v=2")
+		if after, _ := w.cfg.Budget.Usage(); during%share == 0 || after%share != 0 {
+			w.Errorf("%d bytes are in use during the commit, and %d after it", during, after)
+		}
 	})
 }
 

@@ -39,6 +39,8 @@ type Budget struct {
 	share, limit            int64
 	converting, maintaining chan struct{} // one element for each worker in use
 	queued                  atomic.Int32
+	// extra is the memory that workers hold beyond their shares.
+	extra atomic.Int64
 
 	mu      sync.Mutex
 	account account // its cores never change
@@ -59,7 +61,7 @@ func NewBudget(cores float64, memoryBytes int64) *Budget {
 
 // Usage returns the memory in use, and its limit.
 func (b *Budget) Usage() (used, limit int64) {
-	return int64(len(b.converting)+len(b.maintaining)) * b.share, b.limit
+	return int64(len(b.converting)+len(b.maintaining))*b.share + b.extra.Load(), b.limit
 }
 
 // Maintaining reports whether a table has the worker for maintenance.
@@ -118,6 +120,7 @@ func (a *account) charge(busy, credit time.Duration) time.Duration {
 type Worker struct {
 	budget *Budget
 	slots  chan struct{}
+	extra  atomic.Int64
 
 	mu     sync.Mutex
 	waits  int
@@ -132,9 +135,17 @@ func (w *Worker) MemoryBytes() int64 { return w.budget.share }
 // FileBytes is the size of the data files that fit that share.
 func (w *Worker) FileBytes() int64 { return min(w.budget.share/4, fileBytesMax) }
 
+// ChargeMemory counts memory beyond the worker's share in Usage, until Release. It does not wait for room, because a
+// table whose list of files exceeds the budget could then never be merged.
+func (w *Worker) ChargeMemory(bytes int64) {
+	w.extra.Add(bytes)
+	w.budget.extra.Add(bytes)
+}
+
 // Release gives the worker back. Call it once.
 func (w *Worker) Release() {
 	w.budget.charge(w.takeBusy(0))
+	w.budget.extra.Add(-w.extra.Load())
 	if w.slots != nil { // Yield may have lost the worker.
 		<-w.slots
 	}

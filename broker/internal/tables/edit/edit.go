@@ -21,7 +21,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/tables/snapshots"
 )
 
-// FilesMax limits the data files and delete files of a snapshot. An Editor takes about 500 bytes for each.
+// FilesMax limits the data files and delete files of a snapshot.
 const FilesMax = 200_000
 
 // ErrTooManyFiles means that the table's files must be merged first.
@@ -32,6 +32,8 @@ type Config struct {
 	Files format.Files
 	// Pace, if it is not nil, is called after each piece of work, and may block.
 	Pace func(context.Context) error
+	// Charge, if it is not nil, is given the MemoryBytes of the new Editor.
+	Charge func(bytes int64)
 }
 
 // File is a data file or a delete file.
@@ -40,7 +42,7 @@ type File struct {
 	format.DataFile
 	// SnapshotID and SequenceNumber are 0 if the Editor has added the file.
 	SnapshotID, SequenceNumber int64
-	// LowerKey and UpperKey bound flotilla.key. Each is empty if it is unknown.
+	// LowerKey and UpperKey bound the KeyPrefix of flotilla.key. Each is empty if it is unknown.
 	LowerKey, UpperKey []byte
 	// ErrorRows includes deleted ones. It is negative if it is unknown.
 	ErrorRows int64
@@ -60,9 +62,10 @@ type Editor struct {
 	data []*File
 	// deletes has the delete files that concern one data file, by its URI.
 	deletes    map[string][]*File
-	partitions map[string]*partition
+	partitions map[partitionKey]*partition
 	equality   bool
 	count      int
+	memory     int64
 
 	// removed has the URIs of the parent's files that the child lacks, and rewrite those of manifests.
 	removed, rewrite map[string]bool
@@ -89,12 +92,15 @@ func Open(ctx context.Context, cfg Config, m *format.Metadata) (*Editor, error) 
 		cfg.Pace = context.Context.Err
 	}
 	e := &Editor{cfg: datafile.Config{Files: cfg.Files, TableUUID: m.UUID, Pace: cfg.Pace}, columns: columns,
-		child: child, deletes: map[string][]*File{}, partitions: map[string]*partition{},
+		child: child, deletes: map[string][]*File{}, partitions: map[partitionKey]*partition{},
 		removed: map[string]bool{}, rewrite: map[string]bool{}}
 	for _, manifest := range child.Inherited() {
 		if err := e.read(ctx, m, manifest); err != nil {
 			return nil, err
 		}
+	}
+	if cfg.Charge != nil {
+		cfg.Charge(e.MemoryBytes())
 	}
 	return e, nil
 }

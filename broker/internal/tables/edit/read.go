@@ -1,8 +1,11 @@
 package edit
 
 import (
+	"bytes"
 	"context"
+	"crypto/sha256"
 	"fmt"
+	"strings"
 
 	"github.com/apache/iceberg-go"
 
@@ -18,7 +21,11 @@ type partition struct {
 	deletes []*File
 }
 
+// partitionKey is a hash of a spec and partition values, which may be long.
+type partitionKey [sha256.Size]byte
+
 func (e *Editor) read(ctx context.Context, m *format.Metadata, manifest iceberg.ManifestFile) error {
+	e.memory += manifestMemory(manifest)
 	for entry, err := range snapshots.Entries(ctx, e.cfg.Files, m, manifest) {
 		if err != nil {
 			return err
@@ -34,6 +41,9 @@ func (e *Editor) read(ctx context.Context, m *format.Metadata, manifest iceberg.
 			return fmt.Errorf("%s has %d rows, and the limit is %d", entry.File.URI, rows, datafile.RowsMax)
 		}
 		e.inherit(&entry, manifest.FilePath())
+		if e.memory > memoryBytesMax {
+			return fmt.Errorf("%w: their list takes more than %d MiB of memory", ErrTooManyFiles, memoryBytesMax>>20)
+		}
 		if err := e.cfg.Pace(ctx); err != nil {
 			return err
 		}
@@ -44,14 +54,19 @@ func (e *Editor) read(ctx context.Context, m *format.Metadata, manifest iceberg.
 func (e *Editor) inherit(entry *snapshots.Entry, manifest string) {
 	f := e.describe(entry.File)
 	f.SnapshotID, f.SequenceNumber, f.manifest = entry.SnapshotID, entry.SequenceNumber, manifest
-	key := fmt.Sprint(f.SpecID, f.Partition) // Maps are printed in the order of their keys.
+	// Maps are printed in the order of their keys.
+	key := partitionKey(sha256.Sum256(fmt.Appendf(nil, "%d %x", f.SpecID, f.Partition)))
 	if e.partitions[key] == nil {
 		e.partitions[key] = &partition{values: f.Partition}
+		e.memory += partitionMemory(f.Partition)
 	}
 	f.partition = e.partitions[key]
-	f.DataFile = format.DataFile{URI: f.URI, Rows: f.Rows, Bytes: f.Bytes, SpecID: f.SpecID,
+	// The strings of an entry share their memory with others of the manifest.
+	f.DataFile = format.DataFile{URI: strings.Clone(f.URI), Rows: f.Rows, Bytes: f.Bytes, SpecID: f.SpecID,
 		Partition: f.partition.values}
-	switch target := entry.Target(); {
+	target := strings.Clone(entry.Target())
+	e.memory += int64(fileBytes + len(f.URI) + len(target) + len(f.LowerKey) + len(f.UpperKey))
+	switch {
 	case entry.Content == iceberg.EntryContentData:
 		e.data = append(e.data, f)
 	case entry.Content == iceberg.EntryContentEqDeletes:
@@ -64,8 +79,8 @@ func (e *Editor) inherit(entry *snapshots.Entry, manifest string) {
 }
 
 func (e *Editor) describe(d format.DataFile) *File {
-	f := &File{DataFile: d, LowerKey: d.LowerBounds[e.columns.Key], UpperKey: d.UpperBounds[e.columns.Key],
-		ErrorRows: -1}
+	f := &File{DataFile: d, LowerKey: bytes.Clone(KeyPrefix(d.LowerBounds[e.columns.Key])),
+		UpperKey: bytes.Clone(KeyPrefix(d.UpperBounds[e.columns.Key])), ErrorRows: -1}
 	if nulls, ok := d.NullCounts[e.columns.Error]; ok {
 		f.ErrorRows = d.Rows - nulls
 	}

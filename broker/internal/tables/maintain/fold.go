@@ -25,7 +25,7 @@ var errEqualityDeletes = errors.New("no data file is rewritten while the table h
 // Fold is Compact for a table in which Flotilla deletes rows. It leaves those out of the files that it merges, also
 // rewrites the files that have many of them, and removes the delete files that have lost their data files.
 func Fold(ctx context.Context, cfg Config, m *format.Metadata) (*format.Snapshot, error) {
-	e, err := edit.Open(ctx, edit.Config{Files: cfg.Files, Pace: cfg.Pace}, m)
+	e, err := edit.Open(ctx, edit.Config{Files: cfg.Files, Pace: cfg.Pace, Charge: cfg.Charge}, m)
 	if errors.Is(err, edit.ErrTooManyFiles) { // Commits would end if nothing merged the new manifests.
 		return Compact(ctx, cfg, m)
 	}

@@ -19,6 +19,8 @@ import (
 type Config struct {
 	Files format.Files
 	Now   func() time.Time
+	// Charge is that of edit.Config.
+	Charge func(bytes int64)
 	// MemoryBytes, FileBytes and KeyFilter are those of datafile.Config.
 	MemoryBytes, FileBytes int64
 	KeyFilter              bool

@@ -25,7 +25,7 @@ type pass struct {
 	// wanted has all spellings of all keys, in ascending order. It is nil if they are too many.
 	wanted      [][]byte
 	wantedBytes int
-	// lowest and highest are the extremes of the keys, once keys is above 0.
+	// lowest and highest are the extremes of the keys' edit.KeyPrefix, once keys is above 0.
 	keys            int
 	lowest, highest []byte
 }
@@ -89,13 +89,17 @@ func (p *pass) add(rows *datafile.KeyRows) {
 
 // remember notes a key for the comparisons with bounds and Bloom filters.
 func (p *pass) remember(key []byte) {
-	if p.keys == 0 || bytes.Compare(key, p.lowest) < 0 {
-		p.lowest = append(p.lowest[:0], key...)
+	prefix := edit.KeyPrefix(key)
+	if p.keys == 0 || bytes.Compare(prefix, p.lowest) < 0 {
+		p.lowest = append(p.lowest[:0], prefix...)
 	}
-	if bytes.Compare(key, p.highest) > 0 {
-		p.highest = append(p.highest[:0], key...)
+	if bytes.Compare(prefix, p.highest) > 0 {
+		p.highest = append(p.highest[:0], prefix...)
 	}
 	p.keys++
+	if len(key) > wantedBytesMax { // Each spelling would be a copy.
+		p.wanted = nil
+	}
 	if p.wanted == nil {
 		return
 	}
@@ -110,7 +114,9 @@ func (p *pass) remember(key []byte) {
 
 // mayConcern is false if the bounds of a file rule out all changes. A truncated bound is still a bound.
 func (p *pass) mayConcern(f *edit.File) bool {
-	withinUpper := func(key []byte) bool { return len(f.UpperKey) == 0 || bytes.Compare(key, f.UpperKey) <= 0 }
+	withinUpper := func(key []byte) bool {
+		return len(f.UpperKey) == 0 || bytes.Compare(edit.KeyPrefix(key), f.UpperKey) <= 0
+	}
 	switch {
 	case p.wanted != nil:
 		i, _ := slices.BinarySearchFunc(p.wanted, f.LowerKey, bytes.Compare)

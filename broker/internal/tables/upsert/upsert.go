@@ -71,6 +71,9 @@ type Search struct {
 	conflict *Conflict
 }
 
+// searchedBytes is the memory of an entry in Search.files, besides its URI and its rows.
+const searchedBytes = 160
+
 // searched is what is known of one file.
 type searched struct {
 	passes     int
@@ -98,6 +101,7 @@ func (s *Search) Run(ctx context.Context, cfg datafile.Config, files []*edit.Fil
 	for _, f := range s.changes.EarlierRemovals {
 		files = append(files, &edit.File{DataFile: f})
 	}
+	s.keepOnly(files)
 	var p pass
 	var spent time.Duration
 	for number := range s.passes {
@@ -126,6 +130,26 @@ func (s *Search) Run(ctx context.Context, cfg datafile.Config, files []*edit.Fil
 		}
 	}
 	return true, nil
+}
+
+// keepOnly forgets the files that another program has removed since the last attempt. It makes a new map, because a map
+// never shrinks.
+func (s *Search) keepOnly(files []*edit.File) {
+	kept := map[string]searched{}
+	for _, f := range files {
+		if state, ok := s.files[f.URI]; ok {
+			kept[f.URI] = state
+		}
+	}
+	s.files = kept
+}
+
+// MemoryBytes estimates what the search holds between two calls of Run.
+func (s *Search) MemoryBytes() (size int64) {
+	for uri, state := range s.files {
+		size += searchedBytes + int64(len(uri)) + state.superseded.MemoryBytes()
+	}
+	return size
 }
 
 // search gives a file its next pass. After an error it has changed nothing.
