@@ -93,6 +93,9 @@ func (b *Broker) healthSituation() health.Situation {
 // applyHealth passes a view to the elections and the listeners. It takes no lock that is held during disk I/O.
 func (b *Broker) applyHealth(v health.View) {
 	own, before := v.Of(b.cfg.ID), b.healthView().Of(b.cfg.ID)
+	if before.Aside && !own.Aside {
+		b.divertClients(own) // the listeners accept clients before the readiness check passes
+	}
 	b.health.view.Store(&v)
 	if own.Aside && !before.Aside {
 		b.health.timesAside.Add(1)

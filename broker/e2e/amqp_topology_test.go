@@ -200,10 +200,13 @@ func TestAMQPServerNamedQueues(t *testing.T) {
 
 func TestAMQPClientRedeclaresAfterLosingItsBroker(t *testing.T) {
 	t.Parallel()
-	for _, fault := range []string{"crash", "stop", "isolation"} {
+	for _, fault := range []string{"crash", "stop", "isolation", "set aside"} {
 		t.Run(fault, func(t *testing.T) {
 			t.Parallel()
 			c := startTopology(t)
+			if fault == "isolation" {
+				c.KeepInService()
+			}
 			c.channel(1)
 			victim := c.Leader(mq.RegistryTopic, 0)
 			conn, ch := c.dial(victim, "/")
@@ -213,7 +216,9 @@ func TestAMQPClientRedeclaresAfterLosingItsBroker(t *testing.T) {
 			c.refused(405)(c.channel(other).QueueDeclare("mine", false, false, true, false, nil))
 
 			began := time.Now()
-			map[string]func(api.BrokerID){"crash": c.Crash, "stop": c.Stop, "isolation": c.Isolate}[fault](victim)
+			map[string]func(api.BrokerID){
+				"crash": c.Crash, "stop": c.Stop, "isolation": c.Isolate, "set aside": c.Isolate,
+			}[fault](victim)
 			ch = c.channel(other)
 			c.ok(ch.ExchangeDeclare("x", "direct", true, false, false, false, nil))
 			t.Log("first change after", time.Since(began))
@@ -223,11 +228,18 @@ func TestAMQPClientRedeclaresAfterLosingItsBroker(t *testing.T) {
 			c.ok(ch.QueueDeclare("durable", true, false, false, false, nil))
 			t.Log("durable queue after", time.Since(began))
 			c.reaches(ch, "", "durable", ch, "durable")
-			if fault == "isolation" {
+			switch fault {
+			case "isolation":
 				c.Heal(victim)
 				c.awaitClosed(conn)
-				c.reaches(c.channel(victim), "", "mine", ch, "mine")
+			case "set aside":
+				c.awaitClosed(conn)
+				c.Heal(victim)
+				c.Eventually("the broker is in service again", c.Broker(victim).CaughtUp)
+			default:
+				return
 			}
+			c.reaches(c.channel(victim), "", "mine", ch, "mine")
 		})
 	}
 }

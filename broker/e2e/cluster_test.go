@@ -203,6 +203,7 @@ func TestIsolatedLeaderGivesNoWrongAnswer(t *testing.T) {
 	load := c.Load("t", 1)
 	load.AwaitProgress(10)
 	leader := c.Leader("t", 0)
+	c.KeepInService()
 	c.Isolate(leader)
 	c.Eventually("the isolated leader steps down", func() error {
 		ctx, cancel := c.Context()

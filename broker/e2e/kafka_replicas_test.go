@@ -141,6 +141,7 @@ func TestKafkaLogDirsLag(t *testing.T) {
 		}
 		return -2
 	}
+	c.KeepInService()
 	c.Isolate(follower)
 	c.Eventually("what cannot be learnt is -1", func() error {
 		if n := lag(); n != -1 {

@@ -340,6 +340,7 @@ func leaderChange(c cluster) {
 	k := c.at("once")
 	expect[wire.Success](k.send(subscription("once")))
 
+	c.brokers.KeepInService()
 	old := c.brokers.Leader("once", 0)
 	c.brokers.Isolate(old)
 	expect[wire.CloseProducer](p.write(chunk(1)))
