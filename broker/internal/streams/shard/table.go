@@ -7,8 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -34,13 +32,6 @@ type ID int64
 
 // String returns the ID as Kinesis writes it.
 func (id ID) String() string { return fmt.Sprintf("shardId-%012d", int64(id)) }
-
-// ParseID is the inverse of String.
-func ParseID(text string) (ID, bool) {
-	digits, ok := strings.CutPrefix(text, "shardId-")
-	n, err := strconv.ParseUint(digits, 10, 62)
-	return ID(n), ok && err == nil
-}
 
 // OpenEpoch is the shard epoch of the shard's partition while it takes records.
 func (id ID) OpenEpoch() uint64 { return 2*uint64(id) + 2 }
