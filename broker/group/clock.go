@@ -37,6 +37,10 @@ type timer = service.Timer[timerKey]
 func (t *term) fire(tm timer) {
 	switch tm.Key.kind {
 	case sessionTimer:
+		if end := t.endOfFirstSession(tm.Key); time.Now().Before(end) {
+			t.timers.Set(tm.Key, end, tm.Mark)
+			return
+		}
 		if !t.prolong(tm.Key) {
 			t.proposeFor(tm, &ExpireMember{Group: tm.Key.group, MemberID: tm.Key.member})
 		}
@@ -70,6 +74,17 @@ func (t *term) proposeFor(tm timer, ev Event) {
 	if err != nil {
 		t.timers.Again(tm)
 	}
+}
+
+// endOfFirstSession returns when a member has had a whole session in this term. A broker that has just restarted may
+// have set the deadline before it knew the group's settings.
+func (t *term) endOfFirstSession(key timerKey) (end time.Time) {
+	t.machine.view(key.group, func(g *group) {
+		if g != nil && g.members[key.member] != nil {
+			end = t.began.Add(t.session(g.id, g.share(), g.members[key.member]))
+		}
+	})
+	return end
 }
 
 // prolong begins another session of a member that waits for the leader's assignment, and returns false for any other.

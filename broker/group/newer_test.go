@@ -3,6 +3,7 @@ package group
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -133,6 +134,33 @@ func TestFailoverForcesNoRebalance(t *testing.T) {
 		}
 		_, err := b.ConsumerHeartbeat(ctx, beating("a", place.Epoch, place.Assignment...))
 		wantCode(t, err, api.CodeNotCoordinator)
+	})
+}
+
+func TestCoordinatorLearnsTheSessionTimeoutLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newFakeLog(t, 2, Settings{})
+		var current atomic.Bool
+		l.brokers[1].cfg.GroupSettings = func(string) GroupSettings {
+			if current.Load() {
+				return GroupSettings{Session: 10 * time.Minute, Heartbeat: time.Minute}
+			}
+			return DefaultGroupSettings
+		}
+		l.create("t", 0, 4)
+		b := l.start(0)
+		defer l.stop()
+		must[api.ConsumerPlace](t)(b.ConsumerHeartbeat(ctx, joining("a", "t")))
+		next := l.start(1)
+		b.LeaderStop()
+		current.Store(true)
+		began := time.Now()
+		for len(must[api.GroupDescription](t)(next.Describe(ctx, "g")).Members) > 0 && time.Since(began) < time.Hour {
+			<-time.After(time.Second)
+		}
+		if lasted := time.Since(began); lasted.Truncate(5*time.Second) != 10*time.Minute {
+			t.Errorf("the session lasted %s", lasted)
+		}
 	})
 }
 

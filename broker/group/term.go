@@ -27,6 +27,7 @@ type term struct {
 	assigner *assigner
 	tickets  txnTickets
 	logReads logReads
+	began    time.Time
 
 	mu      sync.Mutex
 	watches map[string]*watch
@@ -51,7 +52,7 @@ type watch struct {
 // begin starts a term, with fresh deadlines for all members and phases.
 func (c *Coordinator) begin(st *service.Term) (_ *term, end func()) {
 	t := &term{Term: st, c: c, machine: c.cfg.Machine, timers: service.NewTimers[timerKey](), watches: map[string]*watch{},
-		tickets: txnTickets{inUse: map[*TxnTicket]struct{}{}}}
+		tickets: txnTickets{inUse: map[*TxnTicket]struct{}{}}, began: time.Now()}
 	limits := service.QueueLimits{
 		EventBytes: c.settings.CommandBytesMax - commandOverhead, QueueBytes: c.settings.QueueBytesMax,
 		ProposeTimeout: c.settings.ProposeTimeout, Logger: c.logger,
