@@ -100,13 +100,24 @@ func (a *Admin) AlterTopic(
 	return topicFrom(r.GetTopic()), err
 }
 
-// CreatePartitions grows a topic to so many partitions. Keys go to other partitions afterwards, as in Kafka.
+// CreatePartitions grows a topic to so many partitions. Keys go to other partitions afterwards, as in Kafka. If an
+// earlier try of the same call may have grown the topic, finding that number of partitions is a success.
 func (a *Admin) CreatePartitions(ctx context.Context, name string, total int32) (TopicDescription, error) {
 	q := &pb.CreatePartitionsRequest{Topic: name, Partitions: total}
+	var unsure retryMemory
 	r, err := admin(ctx, a, "CreatePartitions", q,
 		func(cn *conn, ctx context.Context, q *pb.CreatePartitionsRequest) (*pb.CreatePartitionsResponse, error) {
-			return cn.admin.CreatePartitions(ctx, q)
+			r, err := cn.admin.CreatePartitions(ctx, q)
+			unsure.note(ctx, err)
+			return r, err
 		})
+	if unsure.before && errors.Is(err, CodeInvalidPartitions) {
+		d, describeErr := a.DescribeTopic(ctx, name)
+		if describeErr != nil || len(d.Partitions) == int(total) {
+			a.client.meta.requestRefresh()
+			return d, describeErr
+		}
+	}
 	if err == nil {
 		a.client.meta.requestRefresh()
 	}
