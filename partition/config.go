@@ -50,15 +50,18 @@ type Config struct {
 	Machine             Machine // nil: none
 	// OnlyMachine: there are no records, and what a checkpoint covers of the log may go.
 	OnlyMachine bool
-	Budget      *Budget             // of the whole broker; nil: only the partition's own limit
-	TailBudget  *raftlog.TailBudget // of the whole broker; nil: only Limits.TailCacheBytes
-	Elections   *election.Places    // of the whole broker; nil: no limit
-	Timing      Timing
-	Limits      Limits
-	Meter       Meter            // counts; nil: nobody does
-	Now         func() time.Time // for timestamps, retention and segment ages; nil: time.Now
-	Guard       *wallclock.Guard // of Now, of the whole broker; nil: the replica has its own
-	Logger      hclog.Logger
+	// CarriesPayloads says that the commands of a group with OnlyMachine hold clients' messages. They then wait in line
+	// with records, on the network and in the journal, and do not delay the small commands of other such groups.
+	CarriesPayloads bool
+	Budget          *Budget             // of the whole broker; nil: only the partition's own limit
+	TailBudget      *raftlog.TailBudget // of the whole broker; nil: only Limits.TailCacheBytes
+	Elections       *election.Places    // of the whole broker; nil: no limit
+	Timing          Timing
+	Limits          Limits
+	Meter           Meter            // counts; nil: nobody does
+	Now             func() time.Time // for timestamps, retention and segment ages; nil: time.Now
+	Guard           *wallclock.Guard // of Now, of the whole broker; nil: the replica has its own
+	Logger          hclog.Logger
 	// OnEvent is told what happens to the replica. Calls come one at a time, from one of several goroutines, and must
 	// not block or call the replica's Close or Destroy.
 	OnEvent func(Event)
@@ -325,3 +328,5 @@ func setDefault[T comparable](v *T, def T) {
 		*v = def
 	}
 }
+
+func (c *Config) hasPriority() bool { return c.OnlyMachine && !c.CarriesPayloads }

@@ -136,7 +136,7 @@ func (r *Replica) openLog() (err error) {
 	s := r.settings.Load()
 	r.log, err = raftlog.Open(raftlog.Options{
 		FS: r.cfg.FS, Dir: r.cfg.Dir, SegmentBytes: s.SegmentBytes, SegmentAge: s.SegmentAge, Durability: s.Flush,
-		TailCacheBytes: r.cfg.Limits.TailCacheBytes, TailBudget: r.cfg.TailBudget, Priority: r.cfg.OnlyMachine,
+		TailCacheBytes: r.cfg.Limits.TailCacheBytes, TailBudget: r.cfg.TailBudget, Priority: r.cfg.hasPriority(),
 		Logger: r.logger.With("partition", r.cfg.Name), Now: r.cfg.Now, OnFailure: r.fail,
 		OnSync: r.cfg.Meter.Synced, OnRepair: func(string) { r.cfg.Meter.Repaired() },
 	})
@@ -162,7 +162,7 @@ func (r *Replica) openRaft() (err error) {
 		CheckResponse: guard.CheckResponse, Stalled: r.stalled, PayloadSum: r.log.PayloadSum, Load: r.log.GetLog,
 		HasEntry: r.log.Holds, Start: r.log.Start, Flush: r.log.Flush, PrepareFlush: r.log.PrepareFlush,
 		Syncs: r.log.Syncs, Sync: r.log.Sync, ApplyEvery: followerApplyEvery,
-		PipelineBytes: pipelineBytes, Priority: r.cfg.OnlyMachine})
+		PipelineBytes: pipelineBytes, Priority: r.cfg.hasPriority()})
 	if err != nil {
 		return err
 	}

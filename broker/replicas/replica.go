@@ -368,6 +368,7 @@ func (h *Replica) openReplica() error {
 		return err
 	}
 	cfg.Machine, cfg.OnlyMachine = svc.Machine(), topic.Kind == metadata.KindCoordinator
+	_, cfg.CarriesPayloads = svc.(service.PayloadCarrier)
 	if err := h.restore(cfg); err != nil {
 		return err
 	}

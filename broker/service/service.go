@@ -38,6 +38,12 @@ type Service interface {
 	TopicsChanged()
 }
 
+// PayloadCarrier is a coordinator whose commands hold clients' messages. See partition.Config.CarriesPayloads.
+type PayloadCarrier interface {
+	Service
+	CarriesPayloads()
+}
+
 // Machine is a replicated state machine: a partition.Machine, whose contract it shares. Its methods are called from one
 // goroutine at a time, and must be deterministic.
 type Machine interface {

@@ -41,7 +41,7 @@ type coordinator struct {
 	linksTurn  chan struct{} // see withLinks
 }
 
-// hosted implements service.Service.
+// hosted implements service.PayloadCarrier.
 type hosted struct {
 	*service.Leadership[coordinator]
 	machine *machine
@@ -49,6 +49,9 @@ type hosted struct {
 
 func (h *hosted) Machine() service.Machine { return h.machine }
 func (h *hosted) TopicsChanged()           {}
+func (h *hosted) CarriesPayloads()         {}
+
+var _ service.PayloadCarrier = (*hosted)(nil)
 
 // NewService returns the service of mqtt.StateTopic's partition.
 func (s *Service) NewService(h *replicas.Replica) service.Service {
