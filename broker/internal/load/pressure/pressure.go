@@ -8,6 +8,8 @@
 //     knows the level at once.
 //  3. A broker reports only the levels of its own memory, so two brokers cannot keep each other under pressure.
 //  4. A report expires unless it is repeated, so a broker that has recovered or failed throttles nobody.
+//  5. A follower that stores nothing, as on a full disk, neither grows nor applies what would free its memory. Its
+//     leaders ignore its report until it advances again (stalled.go).
 package pressure
 
 import (
@@ -27,6 +29,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/partition"
 )
 
 const (
@@ -73,14 +76,18 @@ type Exchange struct {
 	route   *route.Router
 	pools   map[string]*queue.MemoryPool
 	observe Observer
+	status  func(*metadata.Partition) partition.Status
 
-	mu      sync.Mutex
-	reports map[api.BrokerID]received
+	mu        sync.Mutex
+	reports   map[api.BrokerID]received
+	followers map[follower]progress
+	stalled   map[topicOnBroker]bool
 }
 
 // New returns an Exchange that accepts reports. The names of the pools are part of the protocol between brokers.
 func New(r *route.Router, pools map[string]*queue.MemoryPool, observe Observer) *Exchange {
 	e := &Exchange{route: r, pools: pools, observe: observe, reports: map[api.BrokerID]received{}}
+	e.status = e.localStatus
 	methodReport.Handle(r.Peers, e.receive)
 	return e
 }
@@ -141,6 +148,7 @@ func (e *Exchange) apply(partitions iter.Seq[*metadata.Partition]) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	maps.DeleteFunc(e.reports, func(_ api.BrokerID, r received) bool { return time.Since(r.at) > lifetime })
+	e.observeFollowers(partitions)
 	for name, pool := range e.pools {
 		reported := e.byTopic(name, partitions)
 		pool.SetPeerPressures(reported)
@@ -155,6 +163,11 @@ func highest(levels map[string]queue.Pressure) (most queue.Pressure) {
 	return most
 }
 
+// reported returns a broker's levels for the tenant of a topic. It needs e.mu.
+func (e *Exchange) reported(id api.BrokerID, topic string) []level {
+	return e.reports[id].byTenant[tenancy.Of(topic).Prefix()]
+}
+
 // byTopic needs e.mu. It lowers a level of a later release to the highest one that it knows.
 func (e *Exchange) byTopic(pool string, partitions iter.Seq[*metadata.Partition]) map[string]queue.Pressure {
 	if len(e.reports) == 0 {
@@ -162,10 +175,9 @@ func (e *Exchange) byTopic(pool string, partitions iter.Seq[*metadata.Partition]
 	}
 	topics := map[string]queue.Pressure{}
 	for p := range partitions {
-		tenant := tenancy.Of(p.Topic).Prefix()
 		for _, replica := range p.Known() {
-			for _, l := range e.reports[replica.Broker].byTenant[tenant] {
-				if l.Pool == pool {
+			for _, l := range e.reported(replica.Broker, p.Topic) {
+				if l.Pool == pool && !e.stalled[topicOnBroker{p.Topic, replica.Broker}] {
 					topics[p.Topic] = max(topics[p.Topic], queue.Pressure(min(l.Pressure, uint16(queue.Exhausted))))
 				}
 			}

@@ -4,8 +4,10 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls/callstest"
@@ -13,6 +15,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/partition"
+	"github.com/flotilla-log/flotilla/partition/transport"
 )
 
 func TestCallsCarryEverything(t *testing.T) { callstest.Carry(t, methodReport) }
@@ -25,7 +29,8 @@ func FuzzCalls(f *testing.F) {
 func newExchange() *Exchange {
 	log := hclog.NewNullLogger()
 	return &Exchange{reports: map[api.BrokerID]received{}, observe: func(string, queue.Pressure, queue.Pressure) {},
-		pools: map[string]*queue.MemoryPool{"a": queue.NewMemoryPool(1000, log), "b": queue.NewMemoryPool(1000, log)}}
+		status: func(*metadata.Partition) partition.Status { return partition.Status{} },
+		pools:  map[string]*queue.MemoryPool{"a": queue.NewMemoryPool(1000, log), "b": queue.NewMemoryPool(1000, log)}}
 }
 
 func TestAReportThrottlesOnlyWhatTheFollowerHolds(t *testing.T) {
@@ -64,5 +69,42 @@ func TestAReportThrottlesOnlyWhatTheFollowerHolds(t *testing.T) {
 		expect("a", noisy+"t", queue.Exhausted)
 		wake.Pause(t.Context(), lifetime+interval)
 		expect("a", noisy+"t", queue.WithinShare)
+	})
+}
+
+func TestAStalledFollowerThrottlesNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		replicas := []metadata.Replica{{Broker: 1, ServerID: "1"}, {Broker: 2, ServerID: "2"}}
+		var partitions []*metadata.Partition
+		for i := range 3 { // the last one has another leader
+			partitions = append(partitions, &metadata.Partition{Topic: "t", Group: transport.GroupID(i), Replicas: replicas})
+		}
+		committed, match := []uint64{5, 5}, []uint64{5, 5}
+		leader := newExchange()
+		leader.status = func(p *metadata.Partition) partition.Status {
+			if p.Group == 2 {
+				return partition.Status{}
+			}
+			return partition.Status{CommitIndex: committed[p.Group],
+				Followers: []partition.Follower{{Server: raft.Server{ID: "2"}, Match: match[p.Group]}}}
+		}
+		expect := func(what string, d time.Duration, step func(), want queue.Pressure) {
+			for range d / interval {
+				step()
+				_, _ = leader.receive(t.Context(), report{2, []level{{"a", "", uint16(queue.Exhausted)}}})
+				leader.apply(slices.Values(partitions))
+				wake.Pause(t.Context(), interval)
+			}
+			if got := leader.pools["a"].Open("t").Pressure(); got != want {
+				t.Errorf("a follower that %s causes level %d, want %d", what, got, want)
+			}
+		}
+		expect("is idle", time.Minute, func() {}, queue.Exhausted)
+		expect("has just fallen behind", stalledAfter, func() { committed[0] += 100 }, queue.Exhausted)
+		expect("has stalled", interval, func() {}, queue.WithinShare)
+		expect("resumes", interval, func() { match[0]++ }, queue.Exhausted)
+		expect("catches up slowly", time.Minute, func() { match[0]++ }, queue.Exhausted)
+		expect("advances in another partition", time.Minute, func() { match[1]++ }, queue.Exhausted)
+		expect("has stalled again", stalledAfter, func() {}, queue.WithinShare)
 	})
 }
