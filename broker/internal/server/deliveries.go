@@ -71,6 +71,9 @@ func (d *Delivery) Enter(ctx context.Context, wait time.Duration) bool {
 	return true
 }
 
+// Reserved reports whether the receive holds memory.
+func (d *Delivery) Reserved() bool { return d.held > 0 }
+
 // Leave implements memlimit.Gate.
 func (d *Delivery) Leave(bytes int64) {
 	if bytes > 0 {

@@ -25,21 +25,24 @@ func (c *conn) deliver() error {
 // deliverBatch reserves memory before Next only if a large batch is likely. Next can wait for a quorum, and the few
 // reservations of a limited broker would slow down a small message to many devices.
 func (c *conn) deliverBatch() (more bool, err error) {
-	_, memory := c.server.Deliveries.Begin(c.ctx, 0)
+	ctx, memory := c.server.Deliveries.Begin(c.ctx, 0)
 	defer memory.Close()
 	memory.ChargeTo(c.Principal())
-	reserved := memory != nil && !c.smallBatches
-	if reserved && !memory.Enter(c.ctx, server.StallTimeout) {
-		return false, server.ErrNoMemory
+	if memory != nil && !c.smallBatches {
+		reserved := memory.Enter(c.ctx, server.StallTimeout)
+		if !reserved {
+			return false, server.ErrNoMemory
+		}
+		ctx = c.ctx // the session need not reserve again
 	}
-	batch, err := c.session.Next(c.ctx)
+	batch, err := c.session.Next(ctx)
 	if err != nil || len(batch) == 0 {
 		return false, err
 	}
 	if memory != nil {
 		bytes := batchBytes(batch)
 		c.smallBatches = bytes <= server.SmallRequest
-		if !reserved && !c.smallBatches && !memory.Enter(c.ctx, server.StallTimeout) {
+		if !memory.Reserved() && !c.smallBatches && !memory.Enter(c.ctx, server.StallTimeout) {
 			return false, server.ErrNoMemory
 		}
 		memory.Leave(bytes)

@@ -52,6 +52,9 @@ type Config struct {
 	namedFeeds map[tenancy.Key]int
 }
 
+// Queued returns the bytes that wait for subscribers. A message counts once for each subscriber.
+func (c *Config) Queued() int64 { return c.queued.Load() }
+
 // Hub serves one tenant. It reads only while it has subscribers.
 type Hub struct {
 	cfg    *Config

@@ -55,6 +55,8 @@ type Subscriber struct {
 	stopped       []*cursor // those that wait for room in the queue
 	queue         []Item
 	bytes         int
+	held          int // see Hold
+	closed        bool
 }
 
 type subscription struct {
@@ -127,6 +129,22 @@ func (s *Subscriber) Close() {
 	}
 	s.queue = nil
 	s.grow(-s.bytes)
+	s.Hold(-s.held)
+	s.closed = true
+}
+
+// Hold adds to the budget the bytes of messages that the subscriber's owner keeps outside the queue. They may be
+// negative, and Close returns the rest. The owner must not call Hold, MayHold and Close concurrently.
+func (s *Subscriber) Hold(bytes int) {
+	if !s.closed {
+		s.held += bytes
+		s.hub.cfg.queued.Add(int64(bytes))
+	}
+}
+
+// MayHold reports whether the budget has room for the bytes that are held.
+func (s *Subscriber) MayHold() bool {
+	return s.held <= shortQueueBytes || s.hub.cfg.Queued() <= s.hub.cfg.BudgetBytes
 }
 
 func (s *Subscriber) grow(bytes int) {

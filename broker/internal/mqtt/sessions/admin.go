@@ -153,5 +153,5 @@ func (s *Service) Usage() mqtt.Usage {
 func (s *Service) Pools() []pool.Usage {
 	return []pool.Usage{{Name: "mqtt_subscriptions", Used: s.hubs.Subscribed(), Limit: s.hubs.SubscriptionBytes},
 		s.storedUsage(), {Name: "mqtt_named_reads", Used: s.hubs.NamedReads(), Limit: s.hubs.SubscriptionBytes},
-		s.journalUsage()}
+		s.journalUsage(), {Name: "mqtt_queues", Used: s.hubs.Queued(), Limit: s.hubs.BudgetBytes}}
 }

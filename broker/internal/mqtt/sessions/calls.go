@@ -195,13 +195,21 @@ func unanswered(err error) bool {
 }
 
 // query is ask for the calls that every connection may make at once.
-func query[Req, Resp any](ctx context.Context, s *Service, m calls.Method[Req, Resp], req Req) (none Resp, _ error) {
+func query[Req, Resp any](ctx context.Context, s *Service, m calls.Method[Req, Resp], req Req) (resp Resp, _ error) {
+	err := s.inQuerySlot(ctx, func() (err error) {
+		resp, err = ask(ctx, s, m, req)
+		return err
+	})
+	return resp, err
+}
+
+func (s *Service) inQuerySlot(ctx context.Context, f func() error) error {
 	select {
 	case s.queries <- struct{}{}:
 		defer func() { <-s.queries }()
-		return ask(ctx, s, m, req)
+		return f()
 	case <-ctx.Done():
-		return none, mqtt.ErrUnavailable
+		return mqtt.ErrUnavailable
 	}
 }
 
@@ -218,8 +226,9 @@ func (s *Service) base(ctx context.Context, id api.PartitionID) (record.Offset, 
 	return base, err
 }
 
+// retained and retainedPages run in a query's slot.
 func (sp *space) retained(ctx context.Context, filter, from string) (page state.Page, _ error) {
-	reply, err := query(ctx, sp.service, methodRetained, retainedRequest{sp.tenant, filter, from})
+	reply, err := ask(ctx, sp.service, methodRetained, retainedRequest{sp.tenant, filter, from})
 	if err == nil {
 		err = state.Decode(reply, &page)
 	}
@@ -236,7 +245,7 @@ func (sp *space) retainedPages(ctx context.Context, lookups []*lookup) ([]state.
 	for i, l := range lookups {
 		requests[i] = retainedRequest{sp.tenant, l.Filter, l.from}
 	}
-	replies, err := query(ctx, sp.service, methodRetainedPages, requests)
+	replies, err := ask(ctx, sp.service, methodRetainedPages, requests)
 	pages := make([]state.Page, len(replies))
 	for i := 0; i < len(replies) && err == nil; i++ {
 		err = state.Decode(replies[i], &pages[i])

@@ -32,6 +32,10 @@ const (
 	queuesBytes  = 128 << 20
 	// subscriptionBytes applies without a memory limit.
 	subscriptionBytes = 2 << 30
+	// Under a memory limit, a broker has one query under way for each limitPerQuery of it. The reply can have a message
+	// of the largest size, which is copied twice.
+	queriesMin, queriesMax = 16, 64
+	limitPerQuery          = 32 << 20
 )
 
 // Log is the broker's log, without interceptors.
@@ -88,7 +92,7 @@ type Service struct {
 
 // New returns a Service that answers other brokers.
 func New(cfg Config) *Service {
-	s := &Service{Config: cfg, queries: make(chan struct{}, 64), spaces: map[tenancy.Key]*space{}}
+	s := &Service{Config: cfg, queries: make(chan struct{}, queriesMax), spaces: map[tenancy.Key]*space{}}
 	s.started = cfg.Now()
 	s.ctx, s.cancel = context.WithCancel(cfg.Route.Context)
 	s.hubs = fanout.Config{Context: s.ctx, Go: func(f func()) { s.spawn(f) }, Log: reader{s}, BudgetBytes: queuesBytes,
@@ -100,6 +104,7 @@ func New(cfg Config) *Service {
 	if cfg.MemoryLimit > 0 {
 		s.hubs.SubscriptionBytes = cfg.MemoryLimit / 8
 		s.hubs.BudgetBytes = min(queuesBytes, cfg.MemoryLimit/16)
+		s.queries = make(chan struct{}, min(max(cfg.MemoryLimit/limitPerQuery, queriesMin), queriesMax))
 	}
 	s.handleCalls()
 	return s

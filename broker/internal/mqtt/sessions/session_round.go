@@ -12,7 +12,8 @@ type round struct {
 	nowMs    int64
 	out      []mqtt.Delivery
 	bytes    int
-	unloaded bool // more could be sent after a load
+	unloaded bool      // more could be sent after a load
+	due      *outgoing // a deferred message, if it is the next one and the window is open
 
 	waitsForWindow bool // more could be sent if the session were not throttled
 
@@ -77,12 +78,19 @@ func (r *round) takeLive(it *fanout.Item) bool {
 func (r *round) drain(queue *[]*outgoing) {
 	for ; len(*queue) > 0; (*queue)[0], *queue = nil, (*queue)[1:] {
 		o := (*queue)[0]
+		if o.isDeferred() {
+			if r.windowClosed(o) {
+				r.noteWait(o)
+				return
+			}
+			r.due = o
+		}
 		r.unloaded = r.unloaded || !o.loaded
 		if !o.loaded || !r.take(o) {
 			return
 		}
 		if o.retainedTopic != "" && o.repeats == nil {
-			r.retainedBytes -= state.MessageBytes(o.Message)
+			r.countRetained(-state.MessageBytes(o.Message))
 		}
 	}
 	*queue = nil
@@ -105,17 +113,28 @@ func (r *round) take(o *outgoing) bool {
 		}
 	case r.bytes >= roundBytes:
 		return false
-	case o.QoS > 0 && r.unacked >= r.req.ReceiveMaximum:
-		r.blocked = true
-		return false
-	case r.throttled(o):
-		r.blocked, r.waitsForWindow = true, true
-		r.mustWait = r.mustWait || r.window == windowUnknown // the answer to the Progress tells the window
+	case r.windowClosed(o):
+		r.noteWait(o)
 		return false
 	default:
 		r.deliver(o)
 	}
 	return true
+}
+
+func (r *round) exceedsReceiveMaximum(o *outgoing) bool {
+	return o.QoS > 0 && r.unacked >= r.req.ReceiveMaximum
+}
+
+func (r *round) windowClosed(o *outgoing) bool { return r.exceedsReceiveMaximum(o) || r.throttled(o) }
+
+// noteWait has the session woken when the window opens for a message.
+func (r *round) noteWait(o *outgoing) {
+	r.blocked = true
+	if !r.exceedsReceiveMaximum(o) {
+		r.waitsForWindow = true
+		r.mustWait = r.mustWait || r.window == windowUnknown // the answer to the Progress tells the window
+	}
 }
 
 func (r *round) discard(o *outgoing) {

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/fanout"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
@@ -33,6 +34,7 @@ type sender struct {
 	lookups       list.List                // of *lookup
 	searches      map[string]*list.Element // the lookups by filter
 	retainedBytes int
+	deferred      *outgoing // the deferred message that pauses the lookups, or nil
 	shared        []*outgoing
 	sharedTurn    bool
 }
@@ -156,19 +158,23 @@ func (x *session) Next(ctx context.Context) ([]mqtt.Delivery, error) {
 		if len(r.out) > 0 || !r.unloaded {
 			return r.out, nil
 		}
-		if err := x.load(ctx); err != nil {
+		if err := x.load(ctx, r.due); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// load fetches the next messages that the session knows only by their place.
-func (x *session) load(ctx context.Context) error {
+// load fetches the next messages that the session knows only by their place. due is round.due.
+func (x *session) load(ctx context.Context, due *outgoing) error {
+	if due != nil {
+		return x.loadDeferred(ctx, due)
+	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var next []*outgoing
 	x.locked(func() {
 		next = slices.Concat(x.first[:min(len(x.first), loadCount)], x.shared[:min(len(x.shared), loadCount)])
+		next = slices.DeleteFunc(next, (*outgoing).isDeferred)
 	})
 	bytes := 0
 	for _, o := range next {
@@ -191,8 +197,13 @@ func (x *session) load(ctx context.Context) error {
 }
 
 func (x *session) read(ctx context.Context, o *outgoing) (*mqtt.Message, error) {
+	ctx = memlimit.WithGate(ctx, nil) // the gate is only for loadDeferred: a read must not wait while it holds the cache
 	if o.retainedTopic != "" {
-		page, err := x.retained(ctx, o.retainedTopic, "")
+		var page state.Page
+		err := x.service.inQuerySlot(ctx, func() (err error) {
+			page, err = x.retained(ctx, o.retainedTopic, "")
+			return err
+		})
 		if err != nil {
 			return nil, err
 		}

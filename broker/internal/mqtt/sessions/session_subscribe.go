@@ -9,7 +9,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/filter"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
-	"github.com/flotilla-log/flotilla/broker/internal/mqtt/fanout"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/mirroring"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
 )
@@ -222,62 +221,4 @@ func (x *session) leaveForbiddenShares() (refusal error) {
 		}
 	}
 	return refusal
-}
-
-// loadRetained fetches retained messages until enough of them wait.
-func (x *session) loadRetained(ctx context.Context) error {
-	x.loading.Lock()
-	defer x.loading.Unlock()
-	for next := x.nextLookups(); len(next) > 0; next = x.nextLookups() {
-		pages, err := x.retainedPages(ctx, next)
-		if err != nil {
-			return err
-		}
-		for i, page := range pages {
-			x.addRetained(next[i], page)
-		}
-	}
-	return nil
-}
-
-func (x *session) nextLookups() (next []*lookup) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.retainedBytes >= roundBytes {
-		return nil
-	}
-	for e := x.lookups.Front(); e != nil && len(next) < loadCount; e = e.Next() {
-		next = append(next, e.Value.(*lookup))
-	}
-	return next
-}
-
-func (x *session) addRetained(l *lookup, page state.Page) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if e := x.searches[l.Filter]; e == nil || e.Value != l {
-		return
-	}
-	if l.from == "" {
-		x.addRetainedStatistics(l)
-	}
-	for _, r := range page.Messages {
-		if since, ok := l.Since[r.Ref.Partition]; ok && r.Ref.Offset >= since {
-			continue // the subscription gets it from the log
-		}
-		x.queueRetained(l, r)
-	}
-	l.from = page.Next
-	if l.from == "" {
-		x.dropLookup(l.Filter)
-	}
-}
-
-func (x *session) queueRetained(l *lookup, r *state.Retained) *outgoing {
-	o := &outgoing{Item: fanout.Item{Message: r.Message, Ref: r.Ref, Retain: true}, retainedTopic: r.Message.Topic,
-		loaded: true}
-	o.Add(&l.Subscription.Subscription)
-	x.first = append(x.first, o)
-	x.retainedBytes += state.MessageBytes(r.Message)
-	return o
 }

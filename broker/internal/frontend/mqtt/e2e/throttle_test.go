@@ -14,16 +14,14 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
 )
 
-var storedGauge = regexp.MustCompile(`flotilla_memory_pool_used_bytes\{pool="mqtt_stored_sessions"\} (\S+)`)
-
-func (s suite) storedBytes() float64 {
+func (s suite) poolBytes(name string) float64 {
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	resp, err := client.Get("http://" + s.cluster.Broker(1).MetricsAddr() + "/metrics")
 	must(s.T, err)
 	defer resp.Body.Close()
 	page, err := io.ReadAll(resp.Body)
 	must(s.T, err)
-	found := storedGauge.FindSubmatch(page)
+	found := regexp.MustCompile(`flotilla_memory_pool_used_bytes\{pool="` + name + `"\} (\S+)`).FindSubmatch(page)
 	if found == nil {
 		s.Fatal("the pool has no gauge")
 	}
@@ -59,7 +57,7 @@ func TestUnacknowledgedDeliveriesAreBounded(t *testing.T) {
 		}
 		must(t, d.conn.Close())
 	}
-	if used := s.storedBytes(); used < poolBytes || used > poolBytes*3/2 {
+	if used := s.poolBytes("mqtt_stored_sessions"); used < poolBytes || used > poolBytes*3/2 {
 		t.Errorf("the sessions take %v bytes", used)
 	}
 	throttled := s.persistent(1, fmt.Sprint(sessions), true)
