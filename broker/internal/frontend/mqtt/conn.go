@@ -25,9 +25,10 @@ type conn struct {
 
 	// These do not change after CONNACK.
 	peer
-	broker   api.Broker
-	session  mqtt.Session
-	counters *mqtt.Counters // the connection's own until it has a session
+	broker       api.Broker
+	session      mqtt.Session
+	ownMaxPacket int            // the Maximum Packet Size in CONNACK; 0 before version 5, which has none
+	counters     *mqtt.Counters // the connection's own until it has a session
 
 	// These belong to the reader.
 	in     input

@@ -65,6 +65,9 @@ func (c *conn) connect() error {
 		return err
 	}
 	*maxPacket = uint32(min(max(c.session.MaxMessage(), controlMax), c.server.maxPacket))
+	if c.version == packet.V5 {
+		c.ownMaxPacket = int(*maxPacket)
+	}
 	ack.SessionPresent = c.session.Present()
 	c.LiftDeadline()
 	c.countForTenant()

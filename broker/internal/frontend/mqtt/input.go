@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,7 @@ var buffers = sync.Pool{New: func() any { return new([bufferSize]byte) }}
 type input struct {
 	unread   []byte
 	borrowed *[bufferSize]byte
+	size     int            // of the current packet
 	reserved int64          // of the request budget, for the current packet
 	memory   *server.Budget // the share that reserved belongs to
 	rest     int            // bytes that readRest has returned
@@ -45,6 +47,7 @@ func (c *conn) next(p *packet.Packet) error {
 	if err := c.fill(size); err != nil {
 		return err
 	}
+	c.in.size = size
 	b := c.in.unread[:size]
 	c.in.unread = c.in.unread[size:]
 	err = p.Decode(b, c.version)
@@ -66,7 +69,7 @@ func (c *conn) nextSize() (size int, err error) {
 	if t == packet.Publish && c.session != nil {
 		limit = c.server.maxPacket
 	} else if (t == packet.Subscribe || t == packet.Unsubscribe) && c.session != nil {
-		limit = subscribeMax
+		limit = min(subscribeMax, cmp.Or(c.ownMaxPacket, subscribeMax))
 	}
 	switch {
 	case t != packet.Connect && !c.introduced:

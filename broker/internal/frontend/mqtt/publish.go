@@ -18,6 +18,8 @@ const (
 
 var ackTypes = [...]packet.Type{1: packet.PubAck, 2: packet.PubRec}
 
+var errAboveMaximum error = api.Errorf(api.CodeMessageTooLarge, "the packet exceeds the Maximum Packet Size in CONNACK")
+
 func (c *conn) publish(p *packet.Packet) error {
 	if err := checkText(p); err != nil {
 		return err
@@ -37,7 +39,11 @@ func (c *conn) publish(p *packet.Packet) error {
 		}
 	}
 	a := c.expect(ackTypes[p.QoS], p.ID)
-	panics.Cleanup(func() { c.session.Publish(m, p.ID, a.published) }, func() { a.done(mqtt.ErrUnavailable) })
+	if c.ownMaxPacket > 0 && c.in.size > c.ownMaxPacket {
+		a.published(errAboveMaximum)
+	} else {
+		panics.Cleanup(func() { c.session.Publish(m, p.ID, a.published) }, func() { a.done(mqtt.ErrUnavailable) })
+	}
 	// The reader waits after a message, because it would hold request memory if it waited before one.
 	if err := c.await(c.ctx, c.acks.haveRoom); err != nil {
 		return err
@@ -64,6 +70,8 @@ func (p *pending) published(err error) {
 // survives reports whether the connection goes on after a refusal.
 func (p *pending) survives(err error) bool {
 	switch c := p.conn; {
+	case err == errAboveMaximum: // Paho ignores the limit, and after a disconnection would repeat the message for ever
+		return p.id != 0
 	case api.CodeOf(err) != api.CodeTopicNotAuthorized:
 		return errors.Is(err, mqtt.ErrQueueRefused) || errors.Is(err, mqtt.ErrReserved)
 	case p.id != 0: // in earlier versions, any acknowledgement says that the message is stored

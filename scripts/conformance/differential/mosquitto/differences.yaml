@@ -51,8 +51,8 @@
   page: mqtt.md
   subject: A PUBLISH above the Maximum Packet Size in CONNACK
   real: The connection is closed with 0x95.
-  flotilla: The [limit of its topic](#limits) decides.
-  reason: Each topic has a limit of its own, which can change while the client is connected.
+  flotilla: The message is refused with 0x83, and the connection stays open. With QoS 0 or above 16 MiB, it is closed.
+  reason: Paho ignores the limit, and after a disconnection repeats the message ahead of all later ones.
 
 # Subscriptions
 
@@ -130,7 +130,8 @@
   page: mqtt.md
   subject: Retained messages that were not yet sent when a connection ends
   real: The session gets them when it resumes.
-  flotilla: It gets them with the DUP flag, up to 1,024 messages or about 256 KiB. For more, or after a crash of its
+  flotilla: It gets them with the DUP flag, up to 1,024 messages or about 256 KiB, or 16 KiB while the pool
+    `mqtt_queues` is full. For more, or after a crash of its
     broker, the client must subscribe again.
   reason: A session replicates them as unacknowledged deliveries when its connection ends.
   clients: scripts/conformance/mqtt, TestDifferences/unsent_retained

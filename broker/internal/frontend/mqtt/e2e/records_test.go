@@ -80,6 +80,13 @@ func advertisedSize(s suite) {
 			pub.send(m).want(packet.PubAck, packet.Success)
 			sub.receive(topic, string(m.Payload))
 		}
+		over := message(topic, strings.Repeat("x", size+1))
+		over.Payload = over.Payload[len(over.Append(nil, packet.V5))-size-1:]
+		pub.send(over).want(packet.PubAck, packet.ImplementationSpecificError)
+		over.QoS = 2
+		pub.send(over).want(packet.PubRec, packet.ImplementationSpecificError)
+		pub.publish(topic, "next")
+		sub.receive(topic, "next")
 		settings, err := s.cluster.Broker(1).TopicSettings(s.Context(), storedIn)
 		must(s.T, err)
 		described, err := s.cluster.Broker(1).DescribeTopic(s.Context(), storedIn)
