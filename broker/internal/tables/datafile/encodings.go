@@ -10,6 +10,9 @@ import (
 // deltaBlockMax is the limit of parquet-go for the values in a block of DELTA_BINARY_PACKED.
 const deltaBlockMax = 1 << 16
 
+// legacyDictionary is PLAIN_DICTIONARY. Parquet deprecates it, but parquet-mr writes it with pages of version 1.
+const legacyDictionary parquetformat.Encoding = 2
+
 func isDelta(e parquetformat.Encoding) bool {
 	return e == parquetformat.DeltaBinaryPacked || e == parquetformat.DeltaLengthByteArray ||
 		e == parquetformat.DeltaByteArray
@@ -24,7 +27,7 @@ func expandedBytes(e parquetformat.Encoding, data []byte, values int64) (int64, 
 	}
 	w := &thriftWalker{rest: data} // These encodings have the same varints.
 	switch e {
-	case parquetformat.RLEDictionary, parquetformat.PlainDictionary:
+	case parquetformat.RLEDictionary, legacyDictionary:
 		return size * packedFactor / max(int64(data[0]), 1), nil // The first byte is the width of an index.
 	case parquetformat.DeltaBinaryPacked, parquetformat.DeltaLengthByteArray:
 		readDeltaHeader(w, values)

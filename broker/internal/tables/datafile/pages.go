@@ -85,7 +85,7 @@ func (r *checkedPages) readHeader() (*pageHeader, error) {
 		return nil, errors.New("a page has the header of another type")
 	case h.Type == parquetformat.DictionaryPage:
 		h.values, h.encoding = int64(h.DictionaryPageHeader.V.NumValues), h.DictionaryPageHeader.V.Encoding
-		if h.encoding == parquetformat.PlainDictionary {
+		if h.encoding == legacyDictionary {
 			h.encoding = parquetformat.Plain
 		}
 	case h.Type == parquetformat.DataPageV2:
