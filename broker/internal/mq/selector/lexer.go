@@ -88,9 +88,20 @@ func (l *lexer) advance() {
 }
 
 func (l *lexer) match(pattern *regexp.Regexp, c class) bool {
-	found := pattern.FindString(l.text[l.start:])
+	found := matchPrefix(pattern, l.text[l.start:])
 	l.token, l.next = token{c, found}, l.start+len(found)
 	return found != ""
+}
+
+// matchPrefix tries the beginning of a text first, because package regexp clears memory in proportion to its input.
+// No pattern needs more than utf8.UTFMax bytes behind a token to tell that it has ended.
+func matchPrefix(pattern *regexp.Regexp, text string) string {
+	const window = 64
+	found := pattern.FindString(text[:min(len(text), window)])
+	if len(found) <= window-utf8.UTFMax {
+		return found
+	}
+	return pattern.FindString(text)
 }
 
 // quoted reads text in which a doubled quote stands for one.
