@@ -84,17 +84,28 @@ func TestSchedules(t *testing.T) {
 	s.report()
 }
 
-// TestScenarios runs the named schedules, each of which showed a bug once.
+// firstScenarios is how many named schedules the quick tier and short runs have.
+const firstScenarios = 3
+
+// TestFirstScenarios and TestScenarios together run the named schedules, each of which showed a bug once.
+func TestFirstScenarios(t *testing.T) { runScenarios(t, 0, firstScenarios) }
+
 func TestScenarios(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short runs have only the first scenarios")
+	}
+	runScenarios(t, firstScenarios, len(scenarios))
+}
+
+func runScenarios(t *testing.T, from, to int) {
 	if *simTime > 0 || *simSeed != 0 || *simScenario != "" {
 		return // asked for something else
 	}
 	s := newSuite(t)
-	names := scenarios
-	if testing.Short() {
-		names = names[:min(len(names), 3)]
-	}
-	s.all(len(names), func(i int) (string, uint64) { return names[i].Name, cmp.Or(names[i].Seed, uint64(i)+1) })
+	s.all(to-from, func(i int) (string, uint64) {
+		plan := scenarios[from+i]
+		return plan.Name, cmp.Or(plan.Seed, uint64(from+i)+1)
+	})
 	s.report()
 }
 
@@ -306,7 +317,7 @@ func (s *suite) keep(r Result, log []byte) string {
 	return "timeline and logs: " + path
 }
 
-// report sums up. Without a valid schedule nothing was tested.
+// report sums up. It fails the test if too many schedules have proved nothing.
 func (s *suite) report() {
 	var valid, invalid, failed, acked, during, reads, commits, faults, echoes, committed, aborted, settled int
 	var virtual time.Duration
@@ -352,7 +363,20 @@ func (s *suite) report() {
 		told = append(told, fmt.Sprintf("%s: %d", k, s.trouble[k]))
 	}
 	s.t.Logf("clients were told:\n%s", strings.Join(told, "\n"))
-	if valid == 0 && failed == 0 {
-		s.t.Errorf("no schedule was valid: %d runs", len(s.results))
+	if !enoughAreValid(len(s.results), invalid) {
+		s.t.Errorf("%d of %d schedules were invalid, and nine in ten must be valid", invalid, len(s.results))
+	}
+}
+
+func enoughAreValid(runs, invalid int) bool { return runs > 0 && 10*invalid <= runs }
+
+func TestNineInTenMustBeValid(t *testing.T) {
+	for _, c := range []struct {
+		runs, invalid int
+		want          bool
+	}{{0, 0, false}, {1, 0, true}, {9, 1, false}, {10, 1, true}, {40, 4, true}, {40, 5, false}} {
+		if got := enoughAreValid(c.runs, c.invalid); got != c.want {
+			t.Errorf("%d invalid schedules of %d: got %t, want %t", c.invalid, c.runs, got, c.want)
+		}
 	}
 }
