@@ -1,8 +1,8 @@
 package layering
 
 import (
+	"iter"
 	"maps"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strconv"
@@ -25,10 +25,10 @@ func TestGenericCodeDoesNotSpread(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it compiles the broker")
 	}
-	archives := goOutput(t, "list", "-deps", "-export", "-f",
+	archives := goLines(t, "list", "-deps", "-export", "-f",
 		`{{if and .Module .Module.Main}}{{.Export}}{{"\n"}}{{end}}`, "./cmd/flotilla")
-	paths := slices.DeleteFunc(strings.Split(archives, "\n"), func(line string) bool { return line == "" })
-	repeated := repeatedBytes(goOutput(t, append([]string{"tool", "nm", "-size"}, paths...)...))
+	paths := slices.DeleteFunc(slices.Collect(archives), func(line string) bool { return line == "" })
+	repeated := repeatedBytes(goLines(t, append([]string{"tool", "nm", "-size", "-sort=none"}, paths...)...))
 	if len(repeated) == 0 {
 		t.Fatalf("found no generic code in %d packages: has the output of 'go tool nm' changed?", len(paths))
 	}
@@ -43,7 +43,7 @@ func TestGenericCodeDoesNotSpread(t *testing.T) {
 
 func TestRepeatedBytes(t *testing.T) {
 	const pmap = module + "/broker/internal/base/pmap"
-	symbols := strings.Join([]string{
+	symbols := slices.Values([]string{
 		"a.a:\t 1f0 100 T " + pmap + ".Map[go.shape.string,go.shape.int].Get",
 		"b.a:\t 2f0 100 T " + pmap + ".Map[go.shape.string,go.shape.int].Get",
 		"c.a:\t 2f0 100 T " + pmap + ".Map[go.shape.string,go.shape.int].Get",
@@ -54,7 +54,7 @@ func TestRepeatedBytes(t *testing.T) {
 		"c.a:\t 5f0 70 R " + pmap + "..dict.Map[string,int]",
 		"b.a:\t 6f0 90 T slices.Clone[go.shape.int]",
 		"c.a:\t 6f0 90 T slices.Clone[go.shape.int]",
-	}, "\n")
+	})
 	want := map[string]int{"broker/internal/base/pmap.Map": 200, "broker/internal/base/pmap.node": 30}
 	if got := repeatedBytes(symbols); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
@@ -62,10 +62,10 @@ func TestRepeatedBytes(t *testing.T) {
 }
 
 // repeatedBytes adds up, by generic type or function, the sizes of the functions that an earlier line has defined.
-func repeatedBytes(symbols string) map[string]int {
+func repeatedBytes(symbols iter.Seq[string]) map[string]int {
 	repeated, defined := map[string]int{}, map[string]bool{}
-	for line := range strings.Lines(symbols) {
-		if !strings.Contains(line, " T "+module) {
+	for line := range symbols {
+		if !strings.Contains(line, " T "+module) || !strings.Contains(line, "[") {
 			continue
 		}
 		match := genericCode.FindStringSubmatch(line)
@@ -79,16 +79,4 @@ func repeatedBytes(symbols string) map[string]int {
 		defined[match[2]] = true
 	}
 	return repeated
-}
-
-// goOutput runs the go command in the root of the module.
-func goOutput(t *testing.T, args ...string) string {
-	t.Helper()
-	var stdout, stderr strings.Builder
-	cmd := exec.CommandContext(t.Context(), "go", args...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = "../..", &stdout, &stderr
-	if err := cmd.Run(); err != nil {
-		t.Fatalf("go %s: %v\n%s", args[0], err, stderr.String())
-	}
-	return stdout.String()
 }

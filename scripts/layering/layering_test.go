@@ -249,6 +249,7 @@ func covers(pattern, pkg string) bool {
 // above.
 func listPackages(t *testing.T) []goPackage {
 	t.Helper()
+	dependOnSources(t)
 	cmd := exec.Command("go", "list", "-e", "-json=ImportPath,Imports", module+"/...")
 	cmd.Dir = "../.."
 	var stderr bytes.Buffer

@@ -14,8 +14,8 @@ var recompilingTests = within(internal, "frontend/httpapi", "mq/dispatch", "mq/r
 // broker and all packages in between, for the tests, for vet, for staticcheck and for the race detector.
 func TestTestsDoNotRecompileTheBroker(t *testing.T) {
 	var found []string
-	for line := range strings.Lines(goOutput(t, "list", "-test", "-deps", "-f", "{{.ImportPath}}", "./...")) {
-		tested, recompiled := strings.CutPrefix(strings.TrimSpace(line), module+"/broker ["+module+"/")
+	for line := range goLines(t, "list", "-test", "-deps", "-f", "{{.ImportPath}}", "./...") {
+		tested, recompiled := strings.CutPrefix(line, module+"/broker ["+module+"/")
 		if recompiled && tested != "broker.test]" {
 			found = append(found, strings.TrimSuffix(tested, ".test]"))
 		}

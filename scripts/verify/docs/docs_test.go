@@ -103,9 +103,31 @@ func writeFile(t *testing.T, path, text string) {
 	}
 }
 
+// binaries is the folder in which the tests share what they build.
+var binaries string
+
+func TestMain(m *testing.M) {
+	var err error
+	binaries, err = os.MkdirTemp("", "flotilla-docs-")
+	if err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(binaries)
+	m.Run()
+}
+
+// buildFlotilla returns the path of the binary. The go command links it only for the first caller.
+func buildFlotilla(t *testing.T) string {
+	t.Helper()
+	binary := filepath.Join(binaries, "flotilla")
+	goBuild(t, "-o", binary, "./cmd/flotilla")
+	return binary
+}
+
 // goBuild runs go build at the root of the repository.
 func goBuild(t *testing.T, args ...string) {
 	t.Helper()
+	walk(t, ".go", func(_, _ string) {}) // Go's test cache knows only the files that this process reads
 	args = append([]string{"build", "-buildvcs=false", "-ldflags=-s -w"}, args...)
 	cmd := exec.CommandContext(t.Context(), "go", args...)
 	cmd.Dir = root

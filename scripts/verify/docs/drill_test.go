@@ -25,8 +25,7 @@ func TestRunbooks(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the binary and starts clusters")
 	}
-	binary := filepath.Join(t.TempDir(), "flotilla")
-	goBuild(t, "-o", binary, "./cmd/flotilla")
+	binary := buildFlotilla(t)
 	var runbooks []string
 	for line := range strings.Lines(operatingPage(t, "disasters.md")) {
 		if strings.HasPrefix(line, "|") {

@@ -41,8 +41,7 @@ func TestShellExamples(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the binary and starts clusters")
 	}
-	binary := filepath.Join(t.TempDir(), "flotilla")
-	goBuild(t, "-o", binary, "./cmd/flotilla")
+	binary := buildFlotilla(t)
 	for _, name := range []string{"getting-started.md", "run-a-cluster.md"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
