@@ -49,9 +49,17 @@ export GOFLAGS
 export CGO_ENABLED := 0
 
 .DEFAULT_GOAL := help
-.PHONY: help check-go goflags
+.PHONY: help help-all check-go goflags
 
-help: ## Show this list
+FIRST_TARGETS := build demo check test test-long fmt lint race docs ci
+
+help: ## Show the targets that a contributor needs first
+	@for target in $(FIRST_TARGETS); do \
+		awk -F ':.*## ' -v name=$$target '$$1 == name {printf "  make %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST); \
+	done
+	@printf "\n'make help-all' lists all targets, by task.\n"
+
+help-all: ## Show this list
 	@awk 'BEGIN {FS = ":.*## "} /^##@ / {printf "\n%s\n", substr($$0, 5)} \
 		/^[a-z-]+:.*## / {printf "  make %-22s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
@@ -89,15 +97,31 @@ clean: ## Remove build output
 	rm -rf bin dist
 
 ##@ Check a change
-.PHONY: check test fmt vet lint lint-nested race race-sample compat vulns ci
+.PHONY: check test test-long test-tools fmt vet lint lint-nested race race-sample compat compat-api vulns ci bin/tiers/tiers
 
-check: check-go ## Check the format, run go vet, and run the tests that start no cluster
+check: bin/tiers/tiers ## Check the format, run go vet, and run the short tests that start no broker
 	@GO='$(GO)' ./scripts/verify/check
 
+# scripts/verify/tiers/tiers.txt divides the tests between test and test-long. The runner's folder is put on PATH.
+bin/tiers/tiers: check-go
+	@$(GO) build -buildvcs=false -o $@ ./scripts/verify/tiers
+
 # The compiler and the linker run at a low priority, so that they do not delay the tests that run beside them.
-test: check-go ## Run all tests, and replay the real servers' answers; PKGS=./raftlog/..., TEST_JOBS=2 packages at a time
-	$(GO) test -vet=off $(TEST_JOBS:%=-p %) -toolexec 'nice $(TOOL_ENV)' -timeout $(TEST_TIMEOUT) $(PKGS)
-	$(if $(filter ./...,$(PKGS)),$(MAKE) --no-print-directory replay)
+TEST_FLAGS = -vet=off $(TEST_JOBS:%=-p %) -toolexec 'nice $(TOOL_ENV)' -timeout $(TEST_TIMEOUT)
+NAMED_PKGS = $(if $(filter file,$(origin PKGS)),,$(PKGS))
+
+test: bin/tiers/tiers ## Run the quick tests of every layer and protocol; PKGS=./raftlog/... runs all tests of those packages
+	@GO='$(GO)' $< $(if $(NAMED_PKGS),all,quick) $(PKGS) $(TEST_FLAGS)
+	$(if $(filter ./...,$(NAMED_PKGS)),@$(MAKE) --no-print-directory replay)
+
+test-long: bin/tiers/tiers ## Run the other tests: simulations, slow cluster tests, and the replay of real servers' answers
+	@GO='$(GO)' $< $(if $(NAMED_PKGS),all,long) $(PKGS) $(TEST_FLAGS)
+	$(if $(filter ./...,$(PKGS)),@$(MAKE) --no-print-directory replay)
+
+test-tools: check-go ## Test the release tool, the soak's checks and the benchmark of other systems
+	$(GO) -C scripts/deploy/release test -vet=off ./...
+	$(GO) -C scripts/chaos/soak test -vet=off ./...
+	$(GO) -C scripts/bench/peers test -vet=off ./...
 
 fmt: check-go ## Format all Go files
 	gofmt -w $$(git ls-files -co --exclude-standard '*.go' | grep -v '\.pb\.go$$')
@@ -123,10 +147,13 @@ race: check-go ## Run all tests, with fewer repetitions, under the race detector
 race-sample: check-go ## Run a twelfth of the tests under the race detector; PART=0 to 11, by default from the commit
 	@GO='$(GO)' ./scripts/verify/race-sample $(PART)
 
-compat: check-go ## Compare the Go API, flags, settings, routes and gRPC schema with the last release
-	$(GO) -C scripts/verify/compat test .
+compat: compat-api ## Compare the Go API, flags, settings, routes and gRPC schema with the last release
+	$(GO) test -vet=off ./cmd/flotilla -run '^TestReleased'
+
+# The part of compat that the tiers do not run.
+compat-api: check-go
+	$(GO) -C scripts/verify/compat test -vet=off .
 	$(GO) -C scripts/verify/compat run .
-	$(GO) test ./cmd/flotilla -run '^TestReleased'
 
 vulns: check-go ## Scan for known vulnerabilities
 	@GO='$(GO)' GOVULNCHECK='$(GOVULNCHECK)' VULNDB='$(VULNDB)' ./scripts/verify/vulncheck
@@ -179,12 +206,12 @@ conformance: conformance-pulsar conformance-kinesis conformance-mqtt conformance
 
 conformance-short: export FLOTILLA_BINARY = $(CURDIR)/bin/flotilla
 conformance-short: build ## Run a short case of each suite that has a Go client; 'make matrix' has cases for the others
-	$(GO) -C scripts/conformance/sqs test -count=1 -v -run '^(TestIsolation|TestSDKs)$$/^go$$' .
-	$(GO) -C scripts/conformance/pubsub test -count=1 -v -run '^TestClients$$/^go$$/^(exactly_once_in_order|push)$$' .
-	$(GO) -C scripts/conformance/kafka test -count=1 -v -run '^TestFranz$$/^(compression|group_of_three|resume|seek)$$' .
-	$(GO) -C scripts/conformance/kinesis test -count=1 -v -run '^TestSDKs$$/^go$$' .
-	$(GO) -C scripts/conformance/registry test -count=1 -v -run '^TestFranz$$' .
-	$(GO) -C scripts/conformance/jms test -count=1 -v -run '^TestGoAMQP$$' .
+	$(GO) -C scripts/conformance/sqs test -vet=off -count=1 -v -run '^(TestIsolation|TestSDKs)$$/^go$$' .
+	$(GO) -C scripts/conformance/pubsub test -vet=off -count=1 -v -run '^TestClients$$/^go$$/^(exactly_once_in_order|push)$$' .
+	$(GO) -C scripts/conformance/kafka test -vet=off -count=1 -v -run '^TestFranz$$/^(compression|group_of_three|resume|seek)$$' .
+	$(GO) -C scripts/conformance/kinesis test -vet=off -count=1 -v -run '^TestSDKs$$/^go$$' .
+	$(GO) -C scripts/conformance/registry test -vet=off -count=1 -v -run '^TestFranz$$' .
+	$(GO) -C scripts/conformance/jms test -vet=off -count=1 -v -run '^TestGoAMQP$$' .
 
 matrix: build ## Run every protocol through every operation on a cluster; ARGS='-run Matrix/Kill -protocols mqtt', FROM=older binary
 	$(GO) -C scripts/conformance/matrix test -vet=off -count=1 -timeout 20m . $(ARGS) -flotilla '$(CURDIR)/bin/flotilla' $(if $(FROM),-from '$(abspath $(FROM))')
