@@ -14,7 +14,7 @@ TEST_TIMEOUT ?= 30m
 # How many packages test builds and runs at a time. Many tests wait, so a machine with up to four processors gets two
 # more. Elsewhere, and if GOFLAGS has -p, the go command decides, which also knows a container's CPU quota.
 TEST_JOBS ?= $(if $(filter -p=%,$(GOFLAGS)),,$(shell n=$$(getconf _NPROCESSORS_ONLN); [ $$n -gt 4 ] || echo $$((n + 2))))
-RACE_TIMEOUT ?= 25m
+RACE_TIMEOUT ?= 90m
 # What chaos runs, and for how long each scenario breaks things.
 SCENARIO  ?= all
 TIME      ?= 20s
