@@ -33,7 +33,7 @@ func testParameterDefinitions(m management) {
 	m.want("GET queues/ruled/a", "", 200, `"operator_policy":"cap"`, `"effective_policy_definition":{"max-length":3}`)
 	m.want("GET queues/ruled/b", "", 200, "!operator_policy")
 	m.want("PUT queues/ruled/c", "{}", 400, "queue limit")
-	m.want("GET cluster-name", "", 200, "!old")
+	m.want("GET cluster-name", "", 200, `!"old"`)
 	m.want("PUT cluster-name", `{"name":"new"}`, 204)
 	m.want("GET overview", "", 200, `"cluster_name":"new"`)
 	m.want("PUT global-parameters/internal_cluster_id", `{"value":"x"}`, 400)
