@@ -22,6 +22,7 @@ type quantity struct {
 	expires bool             // it must be 0 in the end
 	ceiling float64          // of all samples; 0: none
 	timed   bool             // its limit rises as much as controlTime does
+	byNoise bool             // it may use only as much of flat as its own noise explains
 }
 
 func within(absolute, relative float64) *trend.Tolerance {
@@ -54,7 +55,7 @@ var (
 
 	processorUse = &quantity{name: "processor, % of a core", flat: within(2, 0.5), timed: true}
 	appendMean   = &quantity{name: "latency of appends, mean ms", flat: within(3, 1), timed: true}
-	appendTail   = &quantity{name: "latency of appends, p99 ms", flat: within(20, 2), timed: true}
+	appendTail   = &quantity{name: "latency of appends, p99 ms", flat: within(20, 2), timed: true, byNoise: true}
 	visitTime    = &quantity{name: "latency of visits, ms", flat: within(25, 1), timed: true}
 	controlTime  = &quantity{name: "latency without a broker, ms"}
 )
@@ -138,6 +139,9 @@ func (r *results) checkSeries(s series, slowdown float64) (cells string, faults 
 	}
 	if s.flat != nil {
 		limit := s.flat.Limit(t.First)
+		if s.byNoise && err == nil {
+			limit = min(limit, t.First*trend.ChanceRise(values))
+		}
 		if s.timed {
 			limit *= slowdown
 		}

@@ -2,6 +2,8 @@ package main
 
 import (
 	"io"
+	"math"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -40,6 +42,42 @@ func TestEnduranceRules(t *testing.T) {
 	}
 }
 
+func TestP99IsComparedWithItsNoise(t *testing.T) {
+	const hour, shortest = 108, 15 // samples
+	flat := func(float64) float64 { return 1 }
+	doubles := func(progress float64) float64 { return 1 + math.Round(progress) }
+	triples := func(progress float64) float64 { return 1 + 2*progress }
+	for name, c := range map[string]struct {
+		samples int
+		noise   float64 // the standard deviation of the logarithm
+		factor  func(progress float64) float64
+		passes  bool
+	}{
+		"quiet and flat":        {hour, 0.1, flat, true},
+		"noisy and flat":        {hour, 0.8, flat, true},
+		"short, noisy and flat": {shortest, 0.5, flat, true},
+		"doubles in one step":   {hour, 0.2, doubles, false},
+		"triples gradually":     {hour, 0.2, triples, false},
+		"short, and doubles":    {shortest, 0.05, doubles, false},
+	} {
+		for seed := range uint64(50) {
+			random, s := rand.New(rand.NewPCG(seed, 0)), series{appendTail, brokerName(0)}
+			r := results{span: time.Hour}
+			for i := range c.samples {
+				p99 := 5 * c.factor(float64(i)/float64(c.samples)) * math.Exp(c.noise*random.NormFloat64())
+				if i%15 == 3 { // a spike
+					p99 *= 10
+				}
+				r.steady = append(r.steady, sample{s: p99, control: 1})
+			}
+			var table strings.Builder
+			if err := r.check(&table); (err == nil) != c.passes {
+				t.Errorf("%s, seed %d: %v%s", name, seed, err, &table)
+			}
+		}
+	}
+}
+
 func TestEnduranceNeedsSamples(t *testing.T) {
 	r := results{steady: []sample{{control: 1}}, span: time.Minute}
 	if r.check(io.Discard) == nil {
@@ -56,7 +94,7 @@ h_count 1100
 g{state="a b"} 2
 g{state="c"} 3
 `)
-	if len(now) != 5 || now.sum("g") != 5 || now.p99Since(before, "h") != 1 {
+	if len(now) != 5 || now.sum("g") != 5 || math.Abs(now.p99Since(before, "h")-0.82) > 1e-9 {
 		t.Errorf("%v has the sum %f and the p99 %f", now, now.sum("g"), now.p99Since(before, "h"))
 	}
 }

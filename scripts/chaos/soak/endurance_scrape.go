@@ -1,8 +1,10 @@
 package main
 
 import (
+	"maps"
 	"math"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -32,16 +34,24 @@ func (s scrape) sum(prefix string) (sum float64) {
 	return sum
 }
 
-// p99Since returns the upper bound of the bucket with the 99th percentile of a histogram's new observations.
+// p99Since returns the 99th percentile of a histogram's new observations. It interpolates within the bucket, whose
+// bounds are a factor of two or more apart. Beyond the last bound, it returns that bound.
 func (s scrape) p99Since(before scrape, histogram string) float64 {
-	p99, count := math.Inf(1), s[histogram+"_count"]-before[histogram+"_count"]
+	counts := map[float64]float64{}
 	for name, v := range s {
 		bound, err := strconv.ParseFloat(strings.Trim(strings.TrimPrefix(name, histogram+"_bucket{le="), `"}`), 64)
-		if err == nil && v-before[name] >= 0.99*count {
-			p99 = min(p99, bound)
+		if err == nil && !math.IsInf(bound, 1) {
+			counts[bound] = v - before[name]
 		}
 	}
-	return p99
+	lower, rank := 0.0, 0.99*(s[histogram+"_count"]-before[histogram+"_count"])
+	for _, upper := range slices.Sorted(maps.Keys(counts)) {
+		if counts[upper] >= rank {
+			return lower + (upper-lower)*(rank-counts[lower])/(counts[upper]-counts[lower])
+		}
+		lower = upper
+	}
+	return lower
 }
 
 var ofOperation = regexp.MustCompile(`^flotilla_(operation|request_duration|routed)`)

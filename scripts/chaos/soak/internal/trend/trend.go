@@ -23,7 +23,13 @@ func Of(samples []float64) (Trend, error) {
 	if n < SamplesMin {
 		return Trend{}, fmt.Errorf("%d samples, need %d", n, SamplesMin)
 	}
-	return Trend{level(samples[:n/3]), level(samples[n/3 : n-n/3]), level(samples[n-n/3:])}, nil
+	parts := thirds(samples)
+	return Trend{level(parts[0]), level(parts[1]), level(parts[2])}, nil
+}
+
+func thirds(samples []float64) [3][]float64 {
+	n := len(samples)
+	return [3][]float64{samples[:n/3], samples[n/3 : n-n/3], samples[n-n/3:]}
 }
 
 func level(samples []float64) float64 { return slices.Sorted(slices.Values(samples))[len(samples)/4] }
