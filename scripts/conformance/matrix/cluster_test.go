@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -93,10 +94,30 @@ func (c *cluster) startBrokers(brokers ...int) {
 	must(c.t, c.StartSome(ctx, brokers))
 }
 
-// await repeats an administrative step until it succeeds, and ends the test if it does not.
+// context is for the steps that belong to no state.
+func (s *site) context() context.Context { return retries.step(s.t.Context(), s.t.Name()) }
+
+// await is eventually for an administrative step, and ends the test if the step fails.
 func (c *cluster) await(step func(context.Context) error) {
 	c.t.Helper()
-	must(c.t, eventually(c.t.Context(), step))
+	must(c.t, eventually(c.context(), step))
+}
+
+// awaitMetadata returns when each running broker has applied all changes so far. A change itself waits only two seconds
+// for a slow broker. A broker brings its metadata up to date before it says that a topic does not exist.
+func (c *cluster) awaitMetadata() {
+	c.t.Helper()
+	certificate, err := client.LoadTLS(c.adminDir)
+	must(c.t, err)
+	web := &http.Client{Transport: &http.Transport{TLSClientConfig: certificate, DisableKeepAlives: true}}
+	for i, addr := range c.ListenerAddrs("http") {
+		if c.Running(i) {
+			api := restClient{client: web, base: "https://" + addr + "/v1"}
+			c.await(func(ctx context.Context) error {
+				return unless(client.CodeUnknownTopicOrPartition.String(), api.call(ctx, "GET /topics/absent", "", nil))
+			})
+		}
+	}
 }
 
 func (c *cluster) awaitHealth() {
@@ -104,7 +125,7 @@ func (c *cluster) awaitHealth() {
 	c.await(func(ctx context.Context) error {
 		status, err := c.admin.Status(ctx)
 		if err == nil && len(status.Problems) > 0 {
-			return fmt.Errorf("the cluster has problems, such as %s", status.Problems[0])
+			return notYet{fmt.Errorf("the cluster has problems, such as %s", status.Problems[0])}
 		}
 		return err
 	})
@@ -139,6 +160,7 @@ func (c *cluster) topics(internal bool) (topics []client.TopicDescription) {
 
 // place moves every partition to the brokers with these IDs, and waits until the first of them leads it.
 func (c *cluster) place(ids ...int32) {
+	c.awaitMetadata()
 	var targets []client.PartitionTarget
 	for _, topic := range c.topics(true) {
 		for _, p := range topic.Partitions {
@@ -157,7 +179,7 @@ func (c *cluster) place(ids ...int32) {
 		for _, topic := range c.topics(true) {
 			for _, p := range topic.Partitions {
 				if p.Leader != ids[0] || !slices.Equal(p.Replicas, ids) {
-					return fmt.Errorf("a partition of %s has not moved: %+v", topic.Topic, p)
+					return notYet{fmt.Errorf("a partition of %s has not moved: %+v", topic.Topic, p)}
 				}
 			}
 		}
@@ -197,4 +219,5 @@ func (c *cluster) grant(user string) {
 			client.ACL{Resource: resource, Name: name, Principal: "User:" + user, Host: "*", Operation: "all"})
 	}
 	c.await(func(ctx context.Context) error { return c.admin.CreateACLs(ctx, acls...) })
+	c.awaitMetadata()
 }

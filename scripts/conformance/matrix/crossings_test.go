@@ -230,8 +230,9 @@ func readAll(read readFunc, total int) (map[string]message, error) {
 
 // awaitUser waits until each broker that the test uses knows the user, its ACLs and the topic.
 func awaitUser(e endpoint) {
+	e.cluster.awaitMetadata()
 	for e.broker = range replicas {
-		must(e.cluster.t, e.eventually(e.cluster.t.Context(), func(s *session) error {
+		must(e.cluster.t, e.eventually(e.cluster.context(), func(s *session) error {
 			return s.rest("http", "/v1").call(s.ctx, "GET /topics/"+crossingTopic+"/records", "", nil)
 		}))
 	}

@@ -94,6 +94,6 @@ var exceptions = []exception{
 
 	{operation: "Revoke", states: "mqtt-session mqtt-named", loss: undelivered,
 		reason: "An ACL filters each delivery, so a connected client skips the messages that are denied to it"},
-	{operation: "Revoke", states: "mqtt-shared", loss: errSilence.Error(),
+	{operation: "Revoke", states: "mqtt-shared", loss: silence,
 		reason: "A connected member is unsubscribed, so that it takes no messages from the others. It must subscribe again"},
 }

@@ -1,6 +1,7 @@
 package matrix
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -15,17 +16,22 @@ import (
 func (g *gapTopic) checkFigures(stage string) {
 	for name, check := range map[string]func(*session) error{
 		"group lag": g.groupLag, "queue counts": g.queueCounts, "readers": g.readerBacklogs, "table": g.tableRows,
-		"Pulsar": g.pulsarStatistics, "relative positions": g.relativePositions, "console": g.consoleFigures,
+		"Pulsar": g.pulsarStatistics, "console": g.consoleFigures,
 		"metrics": g.metrics, "stream": g.streamLength,
 	} {
-		g.t.Run(stage+"/"+name, func(t *testing.T) { must(t, g.eventually(t.Context(), check)) })
+		g.t.Run(stage+"/"+name, func(t *testing.T) {
+			must(t, g.eventually(g.cluster.context(), func(s *session) error { return polled(check(s)) }))
+		})
 	}
+	g.t.Run(stage+"/relative positions", func(t *testing.T) {
+		must(t, g.eventually(g.cluster.context(), g.relativePositions))
+	})
 }
 
 func (g *gapTopic) groupLag(s *session) error {
 	d, err := g.cluster.admin.DescribeGroup(s.ctx, standing+"-group")
 	if err != nil || len(d.Offsets) != 1 {
-		return fmt.Errorf("the group is %+v: %v", d, err)
+		return cmp.Or(err, expect("number of offsets", len(d.Offsets), 1))
 	}
 	return expect("lag", d.Offsets[0].Lag, len(g.retained))
 }
@@ -57,7 +63,7 @@ func (g *gapTopic) streamLength(s *session) error {
 func (g *gapTopic) readerBacklogs(s *session) error {
 	list, err := g.cluster.admin.ListReaders(s.ctx, crossingTopic, "")
 	if err != nil || len(list.Unavailable) > 0 {
-		return fmt.Errorf("the readers are %+v: %v", list, err)
+		return cmp.Or(err, expect("unavailable readers", list.Unavailable, "[]"))
 	}
 	got := map[string]int64{}
 	for _, r := range list.Readers {
@@ -127,7 +133,7 @@ func (g *gapTopic) relativePositions(s *session) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(listed[gapPartition].Err, expect("position", listed[gapPartition].Offset, want),
+	return cmp.Or(listed[gapPartition].Err, expect("position", listed[gapPartition].Offset, want),
 		expect("shifted offset", resets[0].To, want))
 }
 

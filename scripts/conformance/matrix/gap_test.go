@@ -1,6 +1,7 @@
 package matrix
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -111,7 +112,7 @@ func (g *gapTopic) write(n int) {
 func (g *gapTopic) deleteBefore(offset int64) {
 	g.cluster.await(func(ctx context.Context) error {
 		start, err := g.cluster.admin.DeleteRecords(ctx, gapPartition, offset)
-		return errors.Join(err, expect("log start", start, offset))
+		return cmp.Or(err, expect("log start", start, offset))
 	})
 	g.retained = slices.DeleteFunc(g.retained, func(r *client.Record) bool { return r.Offset < offset })
 }

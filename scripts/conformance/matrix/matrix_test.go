@@ -16,9 +16,9 @@ import (
 
 var (
 	brokerBinary = flag.String("flotilla", clienttest.Built("flotilla"), "the broker binary")
-	olderBinary  = flag.String("from", "", "the binary that the upgrade begins with; by default, this tree at level 9")
+	olderBinary  = flag.String("from", "", "the binary that the upgrade begins with; empty: this tree at -from-level")
 	protocols    = flag.String("protocols", "", "a regular expression that selects protocols by name")
-	giveUpAfter  = flag.Duration("patience", patience, "how long a failing step is repeated")
+	giveUpAfter  = flag.Duration("patience", patience, "how long a step may take, with all its retries")
 )
 
 // operation is something that happens to a cluster.
@@ -110,7 +110,7 @@ func (tr *trial) each(step string, f func(context.Context, *state) error) {
 	for i, st := range tr.states {
 		if tr.failures[st.String()] == nil {
 			wg.Go(func() {
-				errs[i] = f(tr.t.Context(), st)
+				errs[i] = f(retries.step(tr.t.Context(), tr.t.Name(), step, st.String()), st)
 				took[i] = time.Since(start)
 			})
 		}
@@ -133,13 +133,12 @@ func (tr *trial) create(e endpoint) {
 func (tr *trial) verify(e endpoint) {
 	tr.each("verifying", func(ctx context.Context, st *state) error {
 		listed := exceptionFor(tr.operation, st)
-		var report sync.Once
-		return eventually(ctx, func(ctx context.Context) error {
+		if st.backlog != nil {
+			st.backlog.listedLoss = listed.loss
+		}
+		return e.attempts(ctx, func(ctx context.Context) error {
 			switch err := st.verify(ctx, e); {
 			case listed.loss == "":
-				if err != nil {
-					report.Do(func() { tr.t.Logf("%s: the first attempt failed: %v", st, err) })
-				}
 				return err
 			case err == nil:
 				return permanent{fmt.Errorf("the state is intact, but an exception lists the loss %q", listed.loss)}

@@ -37,6 +37,7 @@ func (tr *trial) hold(e endpoint) *held {
 			return nil
 		}
 		return eventually(ctx, func(ctx context.Context) error {
+			defer st.backlog.consumerLost()
 			connection, abandon := context.WithCancel(lifetime)
 			defer context.AfterFunc(ctx, abandon)()
 			opened := make(chan error)
@@ -196,6 +197,7 @@ func (c *cluster) addTenant(user string) login {
 		tenant, err = c.admin.AlterTenant(ctx, tenantName, client.TenantChange{Admin: user, Password: rand.Text()})
 		return err
 	})
+	c.awaitMetadata()
 	l := c.newLogin(user+"@"+tenantName, user+"@"+tenant.Key)
 	withCertificate, err := client.New(c.Addrs()[:replicas], client.WithTLS(l.certificate))
 	must(c.t, err)
@@ -204,5 +206,6 @@ func (c *cluster) addTenant(user string) login {
 		l.secretKey, err = withCertificate.Admin().SetPasswordAndKey(ctx, user, l.password)
 		return err
 	})
+	c.awaitMetadata()
 	return l
 }

@@ -2,6 +2,7 @@ package matrix
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"flag"
@@ -38,7 +39,7 @@ func kill(tr *trial) {
 func freezeLeader(tr *trial) {
 	e := tr.begin(*brokerBinary)
 	other := e
-	other.broker = 1
+	other.broker, other.besideFrozen = 1, true
 	e.cluster.place(1, 2, 3)
 	must(tr.t, e.cluster.Signal(0, syscall.SIGSTOP))
 	tr.verify(other)
@@ -56,14 +57,26 @@ func move(tr *trial) {
 	tr.verify(e)
 }
 
-var olderLevel = flag.Int("from-level", 9, "the feature level from which Upgrade begins: that of the binary in -from")
+var olderLevel = flag.Int("from-level", 0, "the feature level from which Upgrade begins; 0: that of the last release")
+
+func lastReleaseLevel(t *testing.T) (level int) {
+	out, err := exec.Command("../../verify/last-release").CombinedOutput()
+	if err == nil {
+		_, err = fmt.Sscan(string(out), new(string), &level)
+	}
+	if err != nil {
+		t.Fatalf("finding the last release: %v: %s", err, out)
+	}
+	return level
+}
 
 func upgrade(tr *trial) {
-	from := *olderBinary
+	from, level := *olderBinary, cmp.Or(*olderLevel, lastReleaseLevel(tr.t))
+	tr.t.Log("the upgrade begins at feature level", level)
 	if from == "" {
-		from = buildAtOlderLevel(tr.t)
+		from = buildAtLevel(tr.t, level)
 	}
-	tr.states = slices.DeleteFunc(tr.states, func(st *state) bool { return st.newest && *olderLevel < 10 })
+	tr.states = slices.DeleteFunc(tr.states, func(st *state) bool { return st.newest && level < 10 })
 	e := tr.begin(from)
 	c := e.cluster
 	must(tr.t, c.Use(*brokerBinary))
@@ -74,18 +87,19 @@ func upgrade(tr *trial) {
 	}
 	upgradeBroker(0)
 	upgradeBroker(1)
-	c.awaitLevel(feature.Level(*olderLevel))
+	c.awaitLevel(feature.Level(level))
 	tr.verify(e)
 	tr.refill(e)
 	upgradeBroker(2)
 	c.awaitLevel(feature.Supported().Newest)
+	c.awaitMetadata()
 	tr.verify(e)
 }
 
-// withoutNewerFlags removes the flags that a release at olderLevel lacks, if the command line runs that release.
+// withoutNewerFlags removes the flags that the release at level 9 lacks, if the command line runs that release.
 func withoutNewerFlags(argv []string) []string {
 	older, err := filepath.Abs(*olderBinary)
-	if *olderBinary == "" || *olderLevel >= 10 || err != nil || argv[0] != older {
+	if *olderBinary == "" || *olderLevel != 9 || err != nil || argv[0] != older {
 		return argv
 	}
 	at := slices.Index(argv, "--iceberg-addr")
@@ -98,13 +112,13 @@ func (c *cluster) awaitLevel(level feature.Level) {
 		if err != nil {
 			return err
 		}
-		return expect("feature level", status.FeatureLevel, level)
+		return polled(expect("feature level", status.FeatureLevel, level))
 	})
 }
 
-// buildAtOlderLevel builds this tree's broker so that it supports no level above olderLevel. No flag does that, so an
+// buildAtLevel builds this tree's broker so that it supports no higher feature level. No flag does that, so an
 // overlay changes the default of Seams.Levels.
-func buildAtOlderLevel(t *testing.T) string {
+func buildAtLevel(t *testing.T, level int) string {
 	const levels = "&c.Seams.Levels, feature.Supported()"
 	root, err := filepath.Abs("../../..")
 	must(t, err)
@@ -114,7 +128,7 @@ func buildAtOlderLevel(t *testing.T) string {
 	if !bytes.Contains(source, []byte(levels)) {
 		t.Fatalf("%s no longer contains %q", original, levels)
 	}
-	older := fmt.Appendf(nil, "&c.Seams.Levels, feature.Range{Oldest: feature.Oldest, Newest: %d}", *olderLevel)
+	older := fmt.Appendf(nil, "&c.Seams.Levels, feature.Range{Oldest: feature.Oldest, Newest: %d}", level)
 	dir := t.TempDir()
 	changed, overlay := filepath.Join(dir, "config.go"), filepath.Join(dir, "overlay.json")
 	must(t, os.WriteFile(changed, bytes.Replace(source, []byte(levels), older, 1), 0o600))

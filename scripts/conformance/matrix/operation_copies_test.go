@@ -29,6 +29,7 @@ func restoreCluster(tr *trial) {
 	}
 	e.cluster = tr.start(*brokerBinary, "--restore-from", id)
 	e.cluster.awaitHealth()
+	e.cluster.awaitMetadata()
 	tr.verify(e)
 }
 
@@ -43,17 +44,18 @@ func restoreTopics(tr *trial) {
 		}
 	}
 	c.awaitHealth()
+	c.awaitMetadata()
 	tr.verify(e)
 }
 
 func (c *cluster) restoreTopic(backup, topic string) {
-	timedOut := false // Such an attempt may have created the topic.
+	repeated := false // An earlier attempt may have created the topic.
 	c.await(func(ctx context.Context) error {
 		err := c.admin.RestoreTopic(ctx, backup, topic, topic)
-		if timedOut && errors.Is(err, client.CodeTopicAlreadyExists) {
+		if repeated && errors.Is(err, client.CodeTopicAlreadyExists) {
 			return nil
 		}
-		timedOut = timedOut || ctx.Err() != nil
+		repeated = true
 		return err
 	})
 }
@@ -95,14 +97,22 @@ func failOver(tr *trial) {
 	tr.verify(second)
 }
 
+var sourceUnavailable = anyOf(`timed out`, `deadline exceeded`, `i/o timeout`, `connection reset`, `try again`)
+
+// ofMirror marks a failed request to a mirror's source as retriable. The target reports it as a refusal.
+func ofMirror(err error) error {
+	if err != nil && sourceUnavailable.MatchString(err.Error()) {
+		return transient{err}
+	}
+	return err
+}
+
 func (c *cluster) promote(opts client.PromoteOptions) {
 	c.await(func(ctx context.Context) error {
 		_, err := c.admin.PromoteMirror(ctx, mirrorName, opts)
-		if says(err, "would drop state") {
-			return permanent{err}
-		}
-		return err
+		return ofMirror(err)
 	})
+	c.awaitMetadata()
 }
 
 // awaitRound returns the end of a round of the mirror that has ended after some time.
@@ -114,7 +124,7 @@ func (c *cluster) awaitRound(after time.Time) (end time.Time) {
 		}
 		end = list[0].LastSync
 		if !end.After(after) {
-			return fmt.Errorf("the mirror has finished no further round: %+v", list[0])
+			return notYet{fmt.Errorf("the mirror has finished no further round: %+v", list[0])}
 		}
 		return nil
 	})
@@ -136,14 +146,17 @@ func (c *cluster) mirror(source *cluster) {
 		partitions += len(topic.Partitions)
 	}
 	c.await(func(ctx context.Context) error {
+		_, err := c.admin.CreateMirror(ctx, spec)
+		return unless("already exists", ofMirror(err))
+	})
+	c.await(func(ctx context.Context) error {
 		list, err := c.admin.MirrorStatus(ctx, mirrorName)
 		if err != nil {
-			_, err = c.admin.CreateMirror(ctx, spec)
-			return errors.Join(errors.New("the mirror has not started"), err)
+			return err
 		}
 		if m := list[0]; m.LastSync.IsZero() || len(m.Partitions) < partitions || m.LagRecords > 0 ||
 			slices.ContainsFunc(m.Partitions, func(p client.MirrorPartition) bool { return p.SourceEnd < 0 }) {
-			return fmt.Errorf("the mirror has not caught up with %d partitions: %+v", partitions, m)
+			return notYet{fmt.Errorf("the mirror has not caught up with %d partitions: %+v", partitions, m)}
 		}
 		return nil
 	})

@@ -18,7 +18,7 @@ func (tr *trial) eachTopic(step string, topics []client.TopicDescription,
 		var errs []error
 		for _, topic := range topics {
 			if st.owns(topic.Topic) {
-				errs = append(errs, eventually(ctx, func(ctx context.Context) error { return refusal(f(ctx, topic)) }))
+				errs = append(errs, eventually(ctx, func(ctx context.Context) error { return f(ctx, topic) }))
 			}
 		}
 		if len(errs) == 0 {
@@ -28,17 +28,6 @@ func (tr *trial) eachTopic(step string, topics []client.TopicDescription,
 	})
 }
 
-// refusal marks the errors with which a broker refuses a request for good.
-func refusal(err error) error {
-	for _, code := range []client.Code{client.CodeInvalidRequest, client.CodeInvalidConfig, client.CodeInvalidPartitions,
-		client.CodePolicyViolation} {
-		if errors.Is(err, code) {
-			return permanent{err}
-		}
-	}
-	return err
-}
-
 func (tr *trial) deleteTopics(c *cluster, topics []client.TopicDescription) {
 	tr.eachTopic("deleting", topics, func(ctx context.Context, topic client.TopicDescription) error {
 		if err := c.admin.DeleteTopic(ctx, topic.Topic); !errors.Is(err, client.CodeUnknownTopicOrPartition) {
@@ -46,6 +35,7 @@ func (tr *trial) deleteTopics(c *cluster, topics []client.TopicDescription) {
 		}
 		return nil // An earlier attempt has succeeded.
 	})
+	c.awaitMetadata()
 }
 
 func addPartitions(tr *trial) {
@@ -59,6 +49,12 @@ func addPartitions(tr *trial) {
 		}
 		return err
 	})
+	e.cluster.awaitMetadata()
+	for _, st := range tr.states {
+		if st.backlog != nil && exceptionFor(tr.operation, st).refusal == "" {
+			st.backlog.order = anyOrder
+		}
+	}
 	for range 3 { // Each round connects anew, so producers that do not hash keys reach the new partitions too.
 		tr.refill(e)
 	}

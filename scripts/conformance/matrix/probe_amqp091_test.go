@@ -1,6 +1,7 @@
 package matrix
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,9 +32,24 @@ func (s *session) amqp091(vhost string) (*amqp.Channel, error) {
 	s.onClose(conn.Close)
 	ch, err := conn.Channel()
 	if err == nil {
-		s.onClose(ch.Close)
+		s.onClose(closerOf(ch))
 	}
 	return ch, err
+}
+
+// closerOf closes a channel when it is called, and reports why the broker has closed it or cancelled its consumer.
+func closerOf(ch *amqp.Channel) func() error {
+	closed, cancelled := ch.NotifyClose(make(chan *amqp.Error, 1)), ch.NotifyCancel(make(chan string, 1))
+	return func() error {
+		err := ch.Close()
+		switch {
+		case len(closed) > 0:
+			return <-closed
+		case len(cancelled) > 0:
+			return errors.New("the broker has cancelled the consumer")
+		}
+		return err
+	}
 }
 
 // amqpQueue publishes through an exchange, which may be the default one. Only declare declares anything.
@@ -51,7 +67,8 @@ func amqpQueue(name, id, exchange string) *state {
 		}
 		return ch.QueueBind(id, "*", exchange, false, nil)
 	}
-	return &state{name: name, id: id, declare: declare, backlog: newBacklog(amqpSender(exchange, id), amqpReceiver(id))}
+	return &state{name: name, id: id, declare: declare,
+		backlog: newBacklog(amqpSender(exchange, id), amqpReceiver(id)).in(queueOrder)}
 }
 
 func amqpSender(exchange, key string) func(*session) (sendFunc, error) {
@@ -75,7 +92,7 @@ func amqpSender(exchange, key string) func(*session) (sendFunc, error) {
 			case len(returned) > 0:
 				return fmt.Errorf("the message was returned: %s", (<-returned).ReplyText)
 			case !stored:
-				return errors.Join(errors.New("the message was not confirmed"), err)
+				return errors.Join(transient{errors.New("the message was not confirmed")}, err)
 			}
 			return nil
 		}, ch.Confirm(false)
@@ -200,7 +217,7 @@ func next[M any](ctx context.Context, messages <-chan M) (m M, _ error) {
 	select {
 	case m, open := <-messages:
 		if !open {
-			return m, errors.New("the consumer was closed")
+			return m, transient{errors.New("the consumer was closed")} // closerOf adds the reason.
 		}
 		return m, nil
 	case <-ctx.Done():
@@ -251,7 +268,7 @@ func amqpParameters() *state {
 			return err
 		}
 		api := s.rest("rabbitmq-http", "/api")
-		return errors.Join(api.call(s.ctx, "PUT /vhosts/"+vhost, "{}", nil),
+		return cmp.Or(api.call(s.ctx, "PUT /vhosts/"+vhost, "{}", nil),
 			api.call(s.ctx, "PUT /operator-policies/"+vhost+"/cap", `{"pattern": "", "definition": {"max-length": 7}}`, nil),
 			api.call(s.ctx, "PUT /vhost-limits/"+vhost+"/max-queues", `{"value": 7}`, nil),
 			api.call(s.ctx, "PUT /user-limits/"+name+"/max-channels", `{"value": 7}`, nil),
@@ -267,7 +284,7 @@ func amqpParameters() *state {
 			api.call(s.ctx, "GET /global-parameters/"+name, "", &got),
 			api.call(s.ctx, "GET /user-limits/"+name, "", &ofUser))
 		if err != nil || len(ofUser) != 1 {
-			return errors.Join(err, expect("users with limits", len(ofUser), 1))
+			return cmp.Or(err, expect("users with limits", len(ofUser), 1))
 		}
 		return errors.Join(expect("operator policy", got.Definition["max-length"], 7),
 			expect("limit of the virtual host", got.Value["max-queues"], 7), expect("global parameter", got.Value["n"], 7),

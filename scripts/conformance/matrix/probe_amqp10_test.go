@@ -64,7 +64,12 @@ func amqp10Backlog(name, id, scheme string, durability amqp.Durability) *state {
 func subscribedBacklog(name, id string,
 	sender func(*session) (sendFunc, error), receiver func(*session) (receiveFunc, error),
 ) *state {
-	return &state{name: name, id: id, backlog: newBacklog(sender, receiver), declare: func(s *session) error {
+	b, repeated := newBacklog(sender, receiver).in(queueOrder), false
+	return &state{name: name, id: id, backlog: b, declare: func(s *session) error {
+		if repeated {
+			b.consumerLost()
+		}
+		repeated = true
 		_, err := receiver(s)
 		return err
 	}}

@@ -1,6 +1,7 @@
 package matrix
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -127,7 +128,7 @@ func grpcKeys() *state {
 		}
 		latest, err := c.Keys(id).Latest(s.ctx, key)
 		if err != nil || latest == nil {
-			return errors.Join(errors.New("the key has no record"), err)
+			return cmp.Or(err, errors.New("the key has no record"))
 		}
 		return expect("value", latest.Value, key)
 	}

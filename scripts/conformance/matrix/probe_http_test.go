@@ -42,7 +42,8 @@ func httpOffsets() *state {
 			return bodies, err
 		}, nil
 	}
-	return &state{name: "committed offsets", id: id, backlog: newBacklog(httpSender("/topics/"+id+"/records"), receiver),
+	return &state{name: "committed offsets", id: id,
+		backlog: newBacklog(httpSender("/topics/"+id+"/records"), receiver).in(logOrder),
 		declare: func(s *session) error { return createHTTPTopic(s, id, "{}") }}
 }
 

@@ -1,6 +1,7 @@
 package matrix
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -9,7 +10,6 @@ import (
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/scripts/internal/iceberg"
-	"github.com/flotilla-log/flotilla/scripts/measure"
 )
 
 func icebergStates() []*state {
@@ -60,18 +60,11 @@ func (t *icebergTable) check(s *session) error {
 		return err
 	}
 	catalog := s.rest("iceberg", "/v1")
-	for {
-		err = t.compare(s, c, catalog, records)
-		if err == nil && t.upsert { // The next operation may interrupt it, and the next check requires its end.
-			_, err = c.Admin().ReconvertTable(s.ctx, t.topic)
-		}
-		if err == nil || errors.Is(err, errHalted) {
-			return err
-		}
-		if measure.Pause(s.ctx, retryPause) != nil {
-			return err
-		}
+	err = eventually(s.ctx, func(context.Context) error { return t.compare(s, c, catalog, records) })
+	if err == nil && t.upsert { // The next operation may interrupt it, and the next check requires its end.
+		_, err = c.Admin().ReconvertTable(s.ctx, t.topic)
 	}
+	return err
 }
 
 // enable does nothing while the feature level has no tables.
@@ -160,7 +153,7 @@ func (t *icebergTable) compare(s *session, c *client.Client, catalog restClient,
 		return fmt.Errorf("the table is %s, so %w: %s", d.State, errHalted, d.Reason)
 	}
 	if r := d.Reconversion; r.ID != "" && (r.Finished.IsZero() || r.Problem != "") {
-		return fmt.Errorf("the reconversion has not succeeded: %+v", r)
+		return notYet{fmt.Errorf("the reconversion has not succeeded: %+v", r)}
 	}
 	var loaded iceberg.Table
 	var rows []iceberg.Row
@@ -168,11 +161,12 @@ func (t *icebergTable) compare(s *session, c *client.Client, catalog restClient,
 	if err == nil {
 		rows, err = loaded.Rows()
 	}
-	if err == nil {
-		err = iceberg.Compare(rows, records)
+	if unless("status 404", err) != nil { // The first commit creates the table.
+		return err
 	}
+	err = iceberg.Compare(rows, records) // A table lags behind its log.
 	if err != nil {
-		return fmt.Errorf("the table is %s (%q): %w", d.State, d.Reason, err)
+		return notYet{fmt.Errorf("the table is %s (%q): %w", d.State, d.Reason, err)}
 	}
 	return nil
 }

@@ -1,10 +1,12 @@
 package matrix
 
 import (
-	"errors"
+	"cmp"
+	"context"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -15,6 +17,10 @@ func kafkaStreamsGroup() *state {
 	note := unique()
 	declare := func(s *session) error {
 		if err := createKafkaTopic(s, id, nil); err != nil {
+			return err
+		}
+		noDelay := map[string]string{"group.streams.initial.rebalance.delay.ms": "0"}
+		if err := s.cluster.admin.AlterBrokerSettings(s.ctx, -1, noDelay, nil); err != nil {
 			return err
 		}
 		epoch, err := joinStreamsGroup(s, id)
@@ -29,6 +35,7 @@ func kafkaStreamsGroup() *state {
 			return err
 		}
 		offsets, err := kadm.NewClient(k).FetchOffsets(s.ctx, id)
+		err = cmp.Or(err, offsets.Error())
 		if err != nil {
 			return err
 		}
@@ -42,11 +49,7 @@ func kafkaStreamsGroup() *state {
 }
 
 // askCoordinator sends a request to the coordinator of a group.
-func askCoordinator(s *session, group string, req kmsg.Request) (kmsg.Response, error) {
-	k, err := s.kafka()
-	if err != nil {
-		return nil, err
-	}
+func askCoordinator(s *session, k *kgo.Client, group string, req kmsg.Request) (kmsg.Response, error) {
 	found := kadm.NewClient(k).FindGroupCoordinators(s.ctx, group)[group]
 	if found.Err != nil {
 		return nil, found.Err
@@ -54,10 +57,22 @@ func askCoordinator(s *session, group string, req kmsg.Request) (kmsg.Response, 
 	return k.Broker(int(found.NodeID)).Request(s.ctx, req)
 }
 
-// joinStreamsGroup returns the member epoch. It fails until the member has its task.
-func joinStreamsGroup(s *session, id string) (int32, error) {
+// joinStreamsGroup returns the member epoch, once the member has its task.
+func joinStreamsGroup(s *session, id string) (epoch int32, _ error) {
+	k, err := s.kafka()
+	if err != nil {
+		return 0, err
+	}
+	err = eventually(s.ctx, func(context.Context) (err error) {
+		epoch, err = askForTask(s, k, id)
+		return err
+	})
+	return epoch, err
+}
+
+func askForTask(s *session, k *kgo.Client, id string) (int32, error) {
 	none := []kmsg.TaskIDs{}
-	answer, err := askCoordinator(s, id, &kmsg.StreamsGroupHeartbeatRequest{Group: id, MemberID: id,
+	answer, err := askCoordinator(s, k, id, &kmsg.StreamsGroupHeartbeatRequest{Group: id, MemberID: id,
 		RebalanceTimeoutMillis: 60_000, ActiveTasks: none, StandbyTasks: none, WarmupTasks: none,
 		Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{
 			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0",
@@ -67,7 +82,7 @@ func joinStreamsGroup(s *session, id string) (int32, error) {
 	}
 	resp := answer.(*kmsg.StreamsGroupHeartbeatResponse)
 	return resp.MemberEpoch,
-		errors.Join(kerr.ErrorForCode(resp.ErrorCode), expect("subtopologies with tasks", len(resp.ActiveTasks), 1))
+		cmp.Or(kerr.ErrorForCode(resp.ErrorCode), polled(expect("subtopologies with tasks", len(resp.ActiveTasks), 1)))
 }
 
 // commitAsMember commits the start of partition 0, and leaves the group.
@@ -77,6 +92,7 @@ func commitAsMember(s *session, id string, epoch int32, note string) error {
 		return err
 	}
 	topics, err := kadm.NewClient(k).ListTopics(s.ctx, id)
+	err = cmp.Or(err, topics[id].Err)
 	if err != nil {
 		return err
 	}
@@ -91,7 +107,7 @@ func commitAsMember(s *session, id string, epoch int32, note string) error {
 	if err := kerr.ErrorForCode(committed.Topics[0].Partitions[0].ErrorCode); err != nil {
 		return err
 	}
-	left, err := askCoordinator(s, id, &kmsg.StreamsGroupHeartbeatRequest{Group: id, MemberID: id, MemberEpoch: -1})
+	left, err := askCoordinator(s, k, id, &kmsg.StreamsGroupHeartbeatRequest{Group: id, MemberID: id, MemberEpoch: -1})
 	if err != nil {
 		return err
 	}

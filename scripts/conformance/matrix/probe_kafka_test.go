@@ -1,6 +1,7 @@
 package matrix
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -8,7 +9,6 @@ import (
 	"hash/crc32"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -79,17 +79,19 @@ func kafkaGroup() *state {
 	const id = "kafka-group"
 	group := []kgo.Opt{kgo.ConsumerGroup(id), kgo.DisableAutoCommit(), kgo.SessionTimeout(6 * time.Second),
 		kgo.HeartbeatInterval(time.Second), kgo.RebalanceTimeout(6 * time.Second)}
-	return kafkaBacklog("consumer group", id, group, func(ctx context.Context, k *kgo.Client, rs []*kgo.Record) error {
+	st := kafkaBacklog("consumer group", id, group, func(ctx context.Context, k *kgo.Client, rs []*kgo.Record) error {
 		return k.CommitRecords(ctx, rs...)
 	})
+	st.backlog.order = logOrder
+	return st
 }
 
 func kafkaShareGroup() *state {
 	const id = "kafka-share"
-	var failure atomic.Pointer[error] // FlushAcks does not return the broker's errors.
-	group := []kgo.Opt{kgo.ShareGroup(id), kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
+	var failures sync.Map // by client, because FlushAcks does not return the broker's errors
+	group := []kgo.Opt{kgo.ShareGroup(id), kgo.ShareAckCallback(func(k *kgo.Client, results kgo.ShareAckResults) {
 		if err := results.Error(); err != nil {
-			failure.Store(&err)
+			failures.Store(k, err)
 		}
 	})}
 	return kafkaBacklog("share group", id, group, func(ctx context.Context, k *kgo.Client, rs []*kgo.Record) error {
@@ -97,8 +99,8 @@ func kafkaShareGroup() *state {
 			r.Ack(kgo.AckAccept)
 		}
 		err := k.FlushAcks(ctx)
-		if refused := failure.Swap(nil); refused != nil {
-			return *refused
+		if refused, ok := failures.Load(k); ok {
+			return refused.(error)
 		}
 		return err
 	})
@@ -170,10 +172,7 @@ func kafkaSequences() *state {
 		if err != nil {
 			return err
 		}
-		if err := expect("offset of a repeated batch", again, offset); err != nil {
-			return permanent{err} // The next attempt would find this copy.
-		}
-		return nil
+		return expect("offset of a repeated batch", again, offset)
 	}
 	return &state{name: "producer sequence numbers", id: id, declare: declare, check: check}
 }
@@ -230,7 +229,7 @@ func kafkaSettings() *state {
 				return expect(key, setting.MaybeValue(), value)
 			}
 		}
-		return errors.Join(fmt.Errorf("%s is not set", key), described[0].Err)
+		return cmp.Or(described[0].Err, fmt.Errorf("%s is not set", key))
 	}
 	return &state{name: "topic settings", id: id, check: check,
 		declare: func(s *session) error { return createKafkaTopic(s, id, map[string]*string{key: &value}) }}

@@ -61,7 +61,7 @@ func kinesisRecords() *state {
 			return bodies, nil
 		}, err
 	}
-	return &state{name: "records and sequence numbers", id: id, backlog: newBacklog(sender, receiver),
+	return &state{name: "records and sequence numbers", id: id, backlog: newBacklog(sender, receiver).in(logOrder),
 		declare: func(s *session) error { return createStream(s, id) }}
 }
 
@@ -81,11 +81,17 @@ func kinesisShards() *state {
 		return expect("shards", got, []string{"@0", firstShard + "@0", firstShard + "@" + splitAt})
 	}
 	declare := func(s *session) error {
-		if err := createStream(s, id); err != nil || check(s) == nil {
+		if err := createStream(s, id); err != nil {
+			return err
+		}
+		if err := check(s); err == nil || retriable(err) { // An earlier attempt may have split the shard.
 			return err
 		}
 		_, err := s.kinesis().SplitShard(s.ctx,
 			&kinesis.SplitShardInput{StreamName: &id, ShardToSplit: new(firstShard), NewStartingHashKey: new(splitAt)})
+		if says(err, "ResourceInUseException") {
+			return notYet{err}
+		}
 		return err
 	}
 	return &state{name: "shards", id: id, declare: declare, check: check}

@@ -76,9 +76,6 @@ func (c *mqttClient) receive(ctx context.Context) (mqtt.Message, error) {
 	}
 }
 
-// errSilence is all that a client notices of a subscription that its session no longer has.
-var errSilence = errors.New("the session has delivered nothing")
-
 func createMQTTTopic(s *session, id string) error {
 	_, err := createGRPCTopic(s, id, map[string]string{"mqtt.filters": id + "/#"})
 	return err
@@ -96,7 +93,11 @@ func mqttSession(name, id, share string) *state {
 		}
 		return c.subscribe(s.ctx, share+id+"/#")
 	}
-	return &state{name: name, id: id, declare: declare, backlog: mqttBacklog(id, id)}
+	b := mqttBacklog(id, id)
+	if share == "" {
+		b.order = logOrder
+	}
+	return &state{name: name, id: id, declare: declare, backlog: b}
 }
 
 // mqttNamed has a persistent session that subscribes to a plain topic by its name.
@@ -133,8 +134,6 @@ func mqttBacklog(id, prefix string) *backlog {
 			return nil, permanent{errors.New("the broker has no session")}
 		}
 		return func(ctx context.Context) ([]string, error) {
-			ctx, cancel := context.WithTimeoutCause(ctx, 2*dialTimeout, errSilence)
-			defer cancel()
 			m, err := c.receive(ctx)
 			if err != nil {
 				return nil, err

@@ -166,10 +166,13 @@ func pubsubSnapshots() *state {
 }
 
 // pullOne requires a message with a body, and acknowledges it.
-func (c pubsubClients) pullOne(ctx context.Context, body string) error {
-	out, err := c.subscriptions.Pull(ctx, &pb.PullRequest{Subscription: c.subscription, MaxMessages: 1})
-	if err != nil || len(out.ReceivedMessages) == 0 {
-		return errors.Join(errors.New("no message was received"), err)
+func (c pubsubClients) pullOne(ctx context.Context, body string) (err error) {
+	var out *pb.PullResponse
+	for len(out.GetReceivedMessages()) == 0 { // A pull may return nothing although there are messages.
+		out, err = c.subscriptions.Pull(ctx, &pb.PullRequest{Subscription: c.subscription, MaxMessages: 1})
+		if err != nil {
+			return fmt.Errorf("pulling: %w", err)
+		}
 	}
 	m := out.ReceivedMessages[0]
 	err = c.subscriptions.Acknowledge(ctx, &pb.AcknowledgeRequest{Subscription: c.subscription, AckIds: []string{m.AckId}})

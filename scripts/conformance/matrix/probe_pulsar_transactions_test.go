@@ -27,8 +27,10 @@ func (s *session) transactionalPulsar() (pulsar.Client, error) {
 }
 
 // inPulsarTransaction commits what do has done. After an error the transaction is left to its timeout. The client waits
-// for a coordinator without a limit, so a goroutine is left behind if ctx ends.
+// for a coordinator without a limit, so a goroutine is left behind after a timeout.
 func inPulsarTransaction(ctx context.Context, c pulsar.Client, do func(pulsar.Transaction) error) error {
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
 	done := make(chan error, 1)
 	go func() {
 		txn, err := c.NewTransaction(dialTimeout)

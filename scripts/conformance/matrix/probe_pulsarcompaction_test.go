@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/apache/pulsar-client-go/pulsar"
+
+	"github.com/flotilla-log/flotilla/scripts/measure"
 )
 
 // pulsarCompaction has a compacted topic with a TTL. A reader with ReadCompacted must not get the replaced value.
@@ -42,9 +44,12 @@ func pulsarCompaction() *state {
 			}
 		}
 		err = errors.Join(s.pulsarAdmin(id).call(s.ctx, "POST /messageTTL", fmt.Sprint(ttl), nil),
-			s.pulsarAdmin(partition).call(s.ctx, "PUT /compaction", "", nil))
+			unless("status 409", s.pulsarAdmin(partition).call(s.ctx, "PUT /compaction", "", nil)))
 		for status := (struct{ Status string }{"RUNNING"}); err == nil && status.Status == "RUNNING"; {
-			err = s.pulsarAdmin(partition).call(s.ctx, "GET /compaction", "", &status)
+			err = measure.Pause(s.ctx, retryPause)
+			if err == nil {
+				err = s.pulsarAdmin(partition).call(s.ctx, "GET /compaction", "", &status)
+			}
 		}
 		return err
 	}

@@ -1,6 +1,7 @@
 package matrix
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -55,7 +56,7 @@ func registryVersions() *state {
 		}, err
 	}
 	return &state{name: "versions and compatibility levels", id: id, declare: declare,
-		backlog: newBacklog(sender, receiver)}
+		backlog: newBacklog(sender, receiver).in(logOrder)}
 }
 
 func registryIDs() *state {
@@ -75,7 +76,7 @@ func registryIDs() *state {
 			return err
 		}
 		got, err := c.SchemaByID(s.ctx, schemaID)
-		return errors.Join(err, expect("schema", got.Schema, text))
+		return cmp.Or(err, expect("schema", got.Schema, text))
 	}
 	return &state{name: "schema IDs", id: id, declare: declare, check: check}
 }
@@ -98,7 +99,7 @@ func registryContexts() *state {
 		registry := s.rest("registry", "")
 		err := errors.Join(registry.call(s.ctx, "GET /subjects/"+id+"/versions/1", "", &byAlias),
 			registry.call(s.ctx, fmt.Sprint("GET /contexts/.matrix/schemas/ids/", registered.ID), "", &byID))
-		return errors.Join(err, expect("schema of the alias", byAlias.Schema, text), expect("schema", byID.Schema, text))
+		return cmp.Or(err, expect("schema of the alias", byAlias.Schema, text), expect("schema", byID.Schema, text))
 	}
 	return &state{name: "contexts and aliases", id: id, declare: declare, check: check, newest: true}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
@@ -49,6 +50,7 @@ func (q sqsQueue) send(ctx context.Context, body string) error {
 }
 
 func (q sqsQueue) receive(ctx context.Context) (bodies []string, _ error) {
+	began := time.Now()
 	out, err := q.ReceiveMessage(ctx, &sqs.ReceiveMessageInput{QueueUrl: q.url, MaxNumberOfMessages: 10,
 		WaitTimeSeconds: 1, VisibilityTimeout: int32(lockTime.Seconds())})
 	if err != nil {
@@ -57,6 +59,9 @@ func (q sqsQueue) receive(ctx context.Context) (bodies []string, _ error) {
 	for _, m := range out.Messages {
 		bodies = append(bodies, *m.Body)
 		_, deleteErr := q.DeleteMessage(ctx, &sqs.DeleteMessageInput{QueueUrl: q.url, ReceiptHandle: m.ReceiptHandle})
+		if says(deleteErr, "receipt handle has expired") && time.Since(began) >= lockTime {
+			deleteErr = transient{deleteErr}
+		}
 		err = errors.Join(err, deleteErr)
 	}
 	return bodies, err
@@ -109,13 +114,19 @@ func sqsFIFO() *state {
 	}
 	return &state{name: "FIFO queue with deduplication IDs", id: id,
 		declare: func(s *session) error { return s.sqs(id).create(s.ctx, map[string]string{"FifoQueue": "true"}, nil) },
-		backlog: newBacklog(sender, func(s *session) (receiveFunc, error) { return s.sqs(id).receive, nil })}
+		backlog: newBacklog(sender, func(s *session) (receiveFunc, error) { return s.sqs(id).receive, nil }).in(logOrder)}
 }
 
 // sqsInFlight keeps the receipt handle of a message, which must stay valid.
 func sqsInFlight() *state {
-	const id, hour = "sqs-in-flight", 3600
+	const id, minute, hour = "sqs-in-flight", 60, 3600
 	var handle *string
+	check := func(s *session) error {
+		q := s.sqs(id)
+		_, err := q.ChangeMessageVisibility(s.ctx,
+			&sqs.ChangeMessageVisibilityInput{QueueUrl: q.url, ReceiptHandle: handle, VisibilityTimeout: hour})
+		return err
+	}
 	declare := func(s *session) error {
 		q := s.sqs(id)
 		if err := q.create(s.ctx, nil, nil); err != nil {
@@ -124,19 +135,17 @@ func sqsInFlight() *state {
 		if err := q.send(s.ctx, "in flight"); err != nil {
 			return err
 		}
-		out, err := q.ReceiveMessage(s.ctx,
-			&sqs.ReceiveMessageInput{QueueUrl: q.url, WaitTimeSeconds: 5, VisibilityTimeout: hour})
-		if err != nil || len(out.Messages) == 0 {
-			return errors.Join(errors.New("no message was received"), err)
+		for { // A receive may return nothing although there are messages.
+			out, err := q.ReceiveMessage(s.ctx,
+				&sqs.ReceiveMessageInput{QueueUrl: q.url, WaitTimeSeconds: 5, VisibilityTimeout: minute})
+			if err != nil {
+				return err
+			}
+			if len(out.Messages) > 0 {
+				handle = out.Messages[0].ReceiptHandle
+				return check(s)
+			}
 		}
-		handle = out.Messages[0].ReceiptHandle
-		return nil
-	}
-	check := func(s *session) error {
-		q := s.sqs(id)
-		_, err := q.ChangeMessageVisibility(s.ctx,
-			&sqs.ChangeMessageVisibilityInput{QueueUrl: q.url, ReceiptHandle: handle, VisibilityTimeout: hour})
-		return err
 	}
 	return &state{name: "receipt handles", id: id, declare: declare, check: check}
 }

@@ -13,16 +13,38 @@ func stompStates() []*state {
 		stompScheduled()}
 }
 
-func (s *session) stomp(clientID string) (*stomp.Conn, error) {
+// stompConn marks the retriable errors. An ERROR frame has no code, but the broker keeps the connection open unless
+// another attempt may succeed, or the login has failed.
+type stompConn struct{ *stomp.Conn }
+
+func (c stompConn) Request(frame string) error { return c.classify(c.Conn.Request(frame)) }
+
+func (c stompConn) Receive() (stomp.Message, error) {
+	m, err := c.Conn.Receive()
+	return m, c.classify(err)
+}
+
+func (c stompConn) classify(err error) error {
+	if err == nil || retriable(err) || says(err, "password is invalid") {
+		return err
+	}
+	closed := c.Conn.Request("BEGIN\ntransaction:" + unique() + "\n\n")
+	if retriable(closed) {
+		return transient{err}
+	}
+	return err
+}
+
+func (s *session) stomp(clientID string) (c stompConn, _ error) {
 	socket, err := s.dial("stomp")
 	if err != nil {
-		return nil, err
+		return c, err
 	}
-	c, err := stomp.Connect(socket, s.user, s.password, clientID)
+	c.Conn, err = stomp.Connect(socket, s.user, s.password, clientID)
 	if err == nil {
 		s.onClose(func() error { return c.Request("DISCONNECT\n\n") })
 	}
-	return c, err
+	return c, c.classify(err)
 }
 
 func stompBacklog(name, id, prefix, subscribeHeaders string) *state {

@@ -82,25 +82,30 @@ func (tr *trial) startLoad(e endpoint) *load {
 		rounds := new(atomic.Int64)
 		l.rounds[st] = rounds
 		l.wg.Go(func() {
-			for measure.Pause(ctx, retryPause) == nil {
+			for {
 				err := l.runSession(ctx, e, st, rounds)
-				if _, final := errors.AsType[permanent](err); final {
+				st.backlog.consumerLost()
+				if !retriable(err) {
 					tr.t.Errorf("%s: %v", st, err)
 					return
 				}
+				if measure.Pause(ctx, retryPause) != nil {
+					return
+				}
+				noteRetry(retries.step(ctx, tr.t.Name(), "load", st.String()), err)
 			}
 		})
 	}
 	return l
 }
 
-// runSession makes round trips until one fails or hangs.
+// runSession makes round trips until one fails or hangs, as it may while a broker is frozen.
 func (l *load) runSession(ctx context.Context, e endpoint, st *state, rounds *atomic.Int64) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	watchdog := time.AfterFunc(attemptTimeout, cancel)
 	defer watchdog.Stop()
-	return e.with(ctx, func(s *session) error {
+	err := e.with(ctx, func(s *session) error {
 		f, err := st.backlog.open(s)
 		send := f.send
 		f.send = func(ctx context.Context, body string) error {
@@ -112,7 +117,7 @@ func (l *load) runSession(ctx context.Context, e endpoint, st *state, rounds *at
 		}
 		for err == nil {
 			_, err = st.backlog.roundTrip(ctx, f)
-			if err == nil || says(err, undelivered) { // A message of an earlier session may still be locked.
+			if err == nil {
 				rounds.Add(1)
 				watchdog.Reset(attemptTimeout)
 				err = measure.Pause(ctx, retryPause)
@@ -120,6 +125,7 @@ func (l *load) runSession(ctx context.Context, e endpoint, st *state, rounds *at
 		}
 		return err
 	})
+	return interrupted(ctx, err)
 }
 
 func (l *load) note(st *state, body string) {
@@ -141,7 +147,7 @@ func (l *load) awaitRounds(n int64) {
 	}
 	l.tr.each("round trips", func(ctx context.Context, st *state) error {
 		return eventually(ctx, func(context.Context) error {
-			return expect("number of round trips", min(l.rounds[st].Load(), n), n)
+			return polled(expect("number of round trips", min(l.rounds[st].Load(), n), n))
 		})
 	})
 }
@@ -227,7 +233,7 @@ type runningKafka struct {
 
 func newRunningKafka(t *testing.T, e endpoint) *runningKafka {
 	const topic = "running"
-	must(t, e.eventually(t.Context(), func(s *session) error { return createKafkaTopic(s, topic, nil) }))
+	must(t, e.eventually(e.cluster.context(), func(s *session) error { return createKafkaTopic(s, topic, nil) }))
 	s := &session{endpoint: e, ctx: t.Context()} // The end of the context closes the clients.
 	open := func(opts ...kgo.Opt) *kgo.Client {
 		k, err := s.kafka(append(opts, kgo.DefaultProduceTopic(topic), kgo.RequestTimeoutOverhead(dialTimeout),
@@ -253,7 +259,7 @@ func (k *runningKafka) bootstrapAt(addr string) {
 
 func (k *runningKafka) roundTrips(n int) {
 	k.t.Helper()
-	ctx, cancel := context.WithTimeout(k.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(retries.step(k.t.Context(), k.t.Name(), "Kafka transaction"), patience)
 	defer cancel()
 	for range n {
 		plain, committed := unique(), ""
@@ -261,8 +267,8 @@ func (k *runningKafka) roundTrips(n int) {
 		must(k.t, eventually(ctx, func(context.Context) error {
 			committed = unique()
 			err := k.transact(ctx, committed)
-			if err != nil {
-				k.t.Log("a transaction has failed:", err)
+			if err != nil && !says(err, "fatal, unrecoverable error") { // After other errors, it begins a new one.
+				return transient{err}
 			}
 			return err
 		}))

@@ -13,8 +13,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/flotilla-log/flotilla/scripts/measure"
 )
 
 const (
@@ -31,6 +29,8 @@ type endpoint struct {
 	cluster *cluster
 	broker  int
 	login
+	// besideFrozen says that another broker is frozen.
+	besideFrozen bool
 }
 
 // session owns the clients of one attempt.
@@ -52,9 +52,9 @@ func (e endpoint) with(ctx context.Context, f func(*session) error) error {
 	return err
 }
 
-// eventually repeats f in new sessions until it succeeds.
+// eventually repeats f in new sessions while its error is retriable.
 func (e endpoint) eventually(ctx context.Context, f func(*session) error) error {
-	return eventually(ctx, func(ctx context.Context) error { return e.with(ctx, f) })
+	return e.attempts(ctx, func(ctx context.Context) error { return e.with(ctx, f) })
 }
 
 func (s *session) onClose(f func() error) { s.closers = append(s.closers, f) }
@@ -107,7 +107,9 @@ func (c restClient) call(ctx context.Context, request, body string, out any, hea
 	if err != nil {
 		return err
 	}
-	req.SetBasicAuth(c.user, c.password)
+	if c.user != "" {
+		req.SetBasicAuth(c.user, c.password)
+	}
 	req.Header.Set("Content-Type", "application/json")
 	for pair := range slices.Chunk(headers, 2) {
 		req.Header.Set(pair[0], pair[1])
@@ -120,34 +122,20 @@ func (c restClient) call(ctx context.Context, request, body string, out any, hea
 	text, err := io.ReadAll(resp.Body)
 	switch {
 	case resp.StatusCode >= http.StatusMultipleChoices:
-		return fmt.Errorf("%s: status %d: %s", request, resp.StatusCode, text)
+		return fmt.Errorf("%s: %w", request, &statusError{resp.StatusCode, string(text)})
 	case err != nil || out == nil || len(text) == 0:
 		return err
 	}
 	return json.Unmarshal(text, out)
 }
 
-// permanent is an error that no further attempt can change.
-type permanent struct{ error }
-
-// eventually repeats f until it succeeds, fails permanently, or has used up the patience.
-func eventually(ctx context.Context, f func(context.Context) error) error {
-	var first error
-	for start := time.Now(); ; {
-		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
-		err := f(attempt)
-		cancel()
-		if _, final := errors.AsType[permanent](err); err == nil || final {
-			return err
-		}
-		if first == nil {
-			first = err
-		}
-		if time.Since(start) > *giveUpAfter || measure.Pause(ctx, retryPause) != nil {
-			return fmt.Errorf("%w (the first attempt failed with: %v)", err, first)
-		}
-	}
+// statusError is an HTTP response that reports a failure.
+type statusError struct {
+	status int
+	body   string
 }
+
+func (e *statusError) Error() string { return fmt.Sprintf("status %d: %s", e.status, e.body) }
 
 // says reports whether an error has a text.
 func says(err error, text string) bool { return err != nil && strings.Contains(err.Error(), text) }
@@ -163,7 +151,7 @@ func unless(text string, err error) error {
 // expect compares the printed forms of two values.
 func expect(what string, got, want any) error {
 	if fmt.Sprint(got) != fmt.Sprint(want) {
-		return fmt.Errorf("wrong %s: got %v, want %v", what, got, want)
+		return permanent{fmt.Errorf("wrong %s: got %v, want %v", what, got, want)}
 	}
 	return nil
 }

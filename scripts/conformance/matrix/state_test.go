@@ -3,9 +3,9 @@ package matrix
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"strings"
+	"time"
 )
 
 // probes has one entry for each protocol.
@@ -84,29 +84,61 @@ type backlog struct {
 	sender   func(*session) (sendFunc, error)
 	receiver func(*session) (receiveFunc, error)
 
+	order order
+	// listedLoss is the loss that an exception expects, so that no consumer waits long for those messages.
+	listedLoss string
+
 	prefix   string
-	messages map[string]status // by body
+	messages map[string]fate // by body
 }
 
-type status int
+// order says when the protocol guarantees that messages arrive in the order of their sends.
+type order int
 
 const (
-	uncertain    status = iota // The send or the acknowledgement has an unknown outcome.
-	pending                    // It must be delivered.
-	acknowledged               // It must not be delivered again.
-	forbidden                  // Its sender had no permission, so it must never be delivered.
+	anyOrder   order = iota
+	queueOrder       // unless an earlier consumer may still hold some of them
+	logOrder         // always
 )
 
-// The texts of the two ways in which a backlog can be lost.
-const redelivered, undelivered = "acknowledged messages were delivered again", "stored messages were not delivered"
+func (b *backlog) in(o order) *backlog {
+	b.order = o
+	return b
+}
+
+// consumerLost notes that a consumer has not closed in order, so the broker may go on giving it messages.
+func (b *backlog) consumerLost() {
+	if b.order == queueOrder {
+		b.order = anyOrder
+	}
+}
+
+type fate int
+
+const (
+	uncertain    fate = iota // The send or the acknowledgement has an unknown outcome.
+	pending                  // It must be delivered.
+	acknowledged             // It must not be delivered again.
+	forbidden                // Its sender had no permission, so it must never be delivered.
+)
+
+// The texts of the ways in which a backlog can be lost.
+const (
+	redelivered = "acknowledged messages were delivered again"
+	undelivered = "stored messages were not delivered"
+	silence     = "a new message was not delivered"
+)
+
+// lossWait is how long a consumer waits for messages that an exception lists as lost.
+const lossWait = 6 * time.Second
 
 func newBacklog(sender func(*session) (sendFunc, error), receiver func(*session) (receiveFunc, error)) *backlog {
-	return &backlog{sender: sender, receiver: receiver, prefix: unique(), messages: map[string]status{}}
+	return &backlog{sender: sender, receiver: receiver, prefix: unique(), messages: map[string]fate{}}
 }
 
 // fill leaves acknowledged messages, followed by pending ones.
 func (b *backlog) fill(ctx context.Context, e endpoint) error {
-	if err := eventually(ctx, func(ctx context.Context) error { return b.drain(ctx, e) }); err != nil {
+	if err := e.attempts(ctx, func(ctx context.Context) error { return b.drain(ctx, e) }); err != nil {
 		return err
 	}
 	return e.eventually(ctx, b.add)
@@ -121,9 +153,11 @@ func (b *backlog) add(s *session) error {
 	return err
 }
 
+func (b *backlog) body(number int) string { return fmt.Sprint(b.prefix, "_", number) }
+
 // send never repeats a body, so a message with an unknown outcome cannot be taken for a duplicate.
 func (b *backlog) send(ctx context.Context, send sendFunc) (string, error) {
-	body := fmt.Sprint(b.prefix, "_", len(b.messages))
+	body := b.body(len(b.messages))
 	b.messages[body] = uncertain
 	if err := send(ctx, body); err != nil {
 		return body, fmt.Errorf("sending: %w", err)
@@ -151,8 +185,9 @@ func (b *backlog) open(s *session) (f flow, err error) {
 // drain receives all pending messages in a new session.
 func (b *backlog) drain(ctx context.Context, e endpoint) error {
 	var received []string
-	err := e.with(ctx, func(s *session) error {
-		f, err := b.open(s)
+	var f flow
+	err := e.with(ctx, func(s *session) (err error) {
+		f, err = b.open(s)
 		if err == nil {
 			received, err = b.roundTrip(ctx, f)
 		}
@@ -162,29 +197,57 @@ func (b *backlog) drain(ctx context.Context, e endpoint) error {
 		for _, body := range received {
 			b.messages[body] = acknowledged
 		}
+	} else if f.receive != nil {
+		b.consumerLost()
 	}
 	return err
 }
 
-// roundTrip sends a message, and receives until that one arrives. By then a topic with one partition has delivered all
-// that it will. With several partitions, a later call may find the rest.
+// roundTrip sends a message, and receives until that one and all earlier ones have arrived.
 func (b *backlog) roundTrip(ctx context.Context, f flow) (received []string, err error) {
 	last, err := b.send(ctx, f.send)
-	for err == nil && b.messages[last] == pending {
-		var bodies []string
-		bodies, err = f.receive(ctx)
+	if err == nil {
+		received, err = b.receive(ctx, f, last, silence)
+	}
+	for err == nil && b.firstPending() != "" {
+		var more []string
+		more, err = b.receive(ctx, f, b.firstPending(), undelivered)
+		received = append(received, more...)
+	}
+	return received, err
+}
+
+// receive returns all that arrives up to a pending message. If that message does not come, the error names a loss.
+func (b *backlog) receive(ctx context.Context, f flow, body, loss string) (received []string, _ error) {
+	if loss == b.listedLoss {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, lossWait)
+		defer cancel()
+	}
+	for b.messages[body] == pending {
+		bodies, err := f.receive(ctx)
 		received = append(received, bodies...)
-		err = errors.Join(b.record(bodies), err, ctx.Err())
-	}
-	if err != nil {
-		return received, err
-	}
-	for body, status := range b.messages {
-		if status == pending {
-			return received, fmt.Errorf("%s, such as %s", undelivered, body)
+		wrong := b.record(bodies)
+		switch {
+		case wrong != nil:
+			return received, wrong
+		case ctx.Err() != nil && len(bodies) == 0:
+			return received, fmt.Errorf("%s, such as %s (%v)", loss, body, err)
+		case err != nil:
+			return received, fmt.Errorf("receiving: %w", err)
 		}
 	}
 	return received, nil
+}
+
+// firstPending returns the oldest message that must still be delivered, or "".
+func (b *backlog) firstPending() string {
+	for number := range len(b.messages) {
+		if body := b.body(number); b.messages[body] == pending {
+			return body
+		}
+	}
+	return ""
 }
 
 // record checks deliveries against what has happened to the messages so far.
@@ -197,6 +260,8 @@ func (b *backlog) record(bodies []string) error {
 			return permanent{fmt.Errorf("%s, such as %s", redelivered, body)}
 		case status == forbidden:
 			return permanent{fmt.Errorf("a message was stored without permission: %s", body)}
+		case status == pending && b.order != anyOrder && body != b.firstPending():
+			return permanent{fmt.Errorf("%s, such as %s, which %s has overtaken", undelivered, b.firstPending(), body)}
 		}
 		b.messages[body] = uncertain
 	}
