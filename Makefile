@@ -213,8 +213,13 @@ conformance-short: build ## Run a short case of each suite that has a Go client;
 	$(GO) -C scripts/conformance/registry test -vet=off -count=1 -v -run '^TestFranz$$' .
 	$(GO) -C scripts/conformance/jms test -vet=off -count=1 -v -run '^TestGoAMQP$$' .
 
+# Without a list of packages, go test also shows the output of a passing run, which has the retries.
 matrix: build ## Run every protocol through every operation on a cluster; ARGS='-run Matrix/Kill -protocols mqtt', FROM=older binary
-	$(GO) -C scripts/conformance/matrix test -vet=off -count=1 -timeout 20m . $(ARGS) -flotilla '$(CURDIR)/bin/flotilla' $(if $(FROM),-from '$(abspath $(FROM))')
+	$(GO) -C scripts/conformance/matrix test -vet=off -count=1 -timeout 20m $(ARGS) -flotilla '$(CURDIR)/bin/flotilla' $(if $(FROM),-from '$(abspath $(FROM))')
+
+.PHONY: test-upgrade
+test-upgrade: build ## Upgrade clusters from the last release, which is built from Git history unless FROM= names its binary
+	@GO='$(GO)' ./scripts/verify/upgrade '$(abspath $(FROM))'
 
 DIFFERENTIAL = $(GO) -C scripts/conformance/differential test -vet=off -count=1
 
