@@ -97,8 +97,10 @@ func TestTargetsTestTheirPackages(t *testing.T) {
 		cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
 		recipe, err := cmd.CombinedOutput()
 		module := moduleOf(dir)
-		pkg := "." + strings.TrimPrefix(dir, module)
-		command := regexp.QuoteMeta(module) + ` (.* )?test (.* )?(\./\.\.\.|` + regexp.QuoteMeta(pkg) + `)\s`
+		command := regexp.QuoteMeta(module) + ` (.* )?test `
+		if dir != module { // the go command tests the module's root by default
+			command += `(.* )?\.(/\.\.\.|` + regexp.QuoteMeta(strings.TrimPrefix(dir, module)) + `)\s`
+		}
 		if err != nil || !regexp.MustCompile(command).Match(recipe) {
 			t.Errorf("make %s does not test %s: %v\n%s", target, dir, err, recipe)
 		}
