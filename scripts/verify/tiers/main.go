@@ -99,6 +99,8 @@ func execTest(tier string, command []string) error {
 	if err != nil {
 		return err
 	}
+	// The go command caches a result only if it finds this log of the test's inputs, and with -exec it asks for none.
+	command = append(command, "-test.testlogfile="+filepath.Join(filepath.Dir(command[0]), "testlog.txt"))
 	return syscall.Exec(command[0], append(command, l.rules[dir].flags(tier)...), os.Environ())
 }
 

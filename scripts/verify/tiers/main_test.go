@@ -59,6 +59,11 @@ func TestTiersDivideAPackage(t *testing.T) {
 	wantTotals(t, root, "long ./...", "2 passed, 0 failed, 0 skipped")
 	wantTotals(t, root, "all ./p", "2 passed, 0 failed, 1 skipped")
 
+	again := wantTotals(t, root, "long ./...", "2 passed, 0 failed, 0 skipped")
+	if !strings.Contains(again, "(cached)") && !strings.Contains(os.Getenv("GOFLAGS"), "-count") {
+		t.Errorf("the second run has not used Go's test cache:\n%s", again)
+	}
+
 	writeFile(t, root, listFile, "quick p TestA") // the cached result no longer applies
 	wantTotals(t, root, "quick ./...", "1 passed, 0 failed, 0 skipped")
 }
