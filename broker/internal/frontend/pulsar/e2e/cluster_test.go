@@ -24,6 +24,7 @@ type cluster struct {
 
 func startCluster(t testing.TB) cluster {
 	return cluster{t, brokertest.Start(t, brokertest.Options{Tune: func(cfg *broker.Config) {
+		cfg.AutoBalanceLeaders = false // the test clients do not follow a leader that moves
 		must(t, cfg.SetOption("pulsar-addr", "127.0.0.1:0"))
 	}})}
 }
@@ -34,7 +35,7 @@ func (c cluster) connect() *peer { return dial(c, c.any().Addr("pulsar"), nil).c
 
 func (c cluster) create(topic string, settings ...string) {
 	c.brokers.CreateTopic(topic, 1, int32(len(c.brokers.Running())), settings...)
-	c.brokers.AwaitPreferred(topic)
+	c.brokers.Leader(topic, 0)
 }
 
 // at connects to a topic's leader.
@@ -231,7 +232,7 @@ func lostRefusal(c cluster) {
 		Settings: map[string]string{"cleanup.policy": "compact"},
 		Objects:  []api.ObjectWrite{{Kind: "pulsar.topic", Value: []byte(`{"deduplicationEnabled":true}`)}}})
 	must(c, err)
-	c.brokers.AwaitPreferred("lost")
+	c.brokers.Leader("lost", 0)
 	p, create := c.at("lost"), &wire.Producer{Topic: full("lost"), Name: "p"}
 	for range 2 {
 		equal(c, expect[wire.ProducerSuccess](p.send(create)).LastSequence, -1)
@@ -329,7 +330,7 @@ func leaderChange(c cluster) {
 	_, err := c.any().CreateTopic(c.Context(), api.CreateTopicRequest{Name: "once", Partitions: 1, ReplicationFactor: 3,
 		Objects: []api.ObjectWrite{{Kind: "pulsar.topic", Value: []byte(`{"deduplicationEnabled":true}`)}}})
 	must(c, err)
-	c.brokers.AwaitPreferred("once")
+	c.brokers.Leader("once", 0)
 	now := time.Now().UnixMilli()
 	chunk := func(i int32) []byte {
 		return entry(wire.Metadata{Sequence: 3, PublishTime: now, UUID: "p-3", Chunks: 2, Chunk: &i}, fmt.Sprint(i))

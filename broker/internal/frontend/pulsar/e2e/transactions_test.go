@@ -312,7 +312,7 @@ func failoverInTransaction(c cluster) {
 	_, err := c.any().CreateTopic(c.Context(), api.CreateTopicRequest{Name: "moved", Partitions: 1, ReplicationFactor: 3,
 		Objects: []api.ObjectWrite{{Kind: "pulsar.topic", Value: []byte(`{"deduplicationEnabled":true}`)}}})
 	must(c, err)
-	c.brokers.AwaitPreferred("moved")
+	c.brokers.Leader("moved", 0)
 	create := &wire.Producer{Topic: full("moved"), Name: "p"}
 	p, k := c.at("moved"), c.at("moved").share("moved")
 	expect[wire.ProducerSuccess](p.send(create))
