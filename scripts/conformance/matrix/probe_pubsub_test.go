@@ -70,7 +70,7 @@ func (c pubsubClients) create(ctx context.Context, sub *pb.Subscription) error {
 	}
 	sub.Name, sub.Topic = c.subscription, c.topic
 	_, err = c.subscriptions.CreateSubscription(ctx, sub)
-	return err
+	return unless("AlreadyExists", err) // The library repeats a request whose answer is lost.
 }
 
 func (c pubsubClients) publish(ctx context.Context, body string) error {

@@ -43,15 +43,10 @@ func pulsarCompaction() *state {
 				return err
 			}
 		}
-		err = errors.Join(s.pulsarAdmin(id).call(s.ctx, "POST /messageTTL", fmt.Sprint(ttl), nil),
-			unless("status 409", s.pulsarAdmin(partition).call(s.ctx, "PUT /compaction", "", nil)))
-		for status := (struct{ Status string }{"RUNNING"}); err == nil && status.Status == "RUNNING"; {
-			err = measure.Pause(s.ctx, retryPause)
-			if err == nil {
-				err = s.pulsarAdmin(partition).call(s.ctx, "GET /compaction", "", &status)
-			}
+		if err := s.pulsarAdmin(id).call(s.ctx, "POST /messageTTL", fmt.Sprint(ttl), nil); err != nil {
+			return err
 		}
-		return err
+		return compactPulsarPartition(s, partition)
 	}
 	check := func(s *session) error {
 		var got int
@@ -61,4 +56,23 @@ func pulsarCompaction() *state {
 		return errors.Join(expect("TTL", got, ttl), compacted(s))
 	}
 	return &state{name: "compaction and TTL", id: id, declare: declare, check: check, newest: true}
+}
+
+// compactPulsarPartition succeeds only if its own compaction does. A change of leader interrupts that.
+func compactPulsarPartition(s *session, partition string) error {
+	err := s.pulsarAdmin(partition).call(s.ctx, "PUT /compaction", "", nil)
+	if err != nil && says(err, "status 409") { // That of an earlier attempt is still running.
+		return transient{err}
+	}
+	status := struct{ Status, LastError string }{Status: "RUNNING"}
+	for err == nil && status.Status == "RUNNING" {
+		err = measure.Pause(s.ctx, retryPause)
+		if err == nil {
+			err = s.pulsarAdmin(partition).call(s.ctx, "GET /compaction", "", &status)
+		}
+	}
+	if err == nil && status.Status != "SUCCESS" {
+		return transient{fmt.Errorf("the compaction has ended with %+v", status)}
+	}
+	return err
 }

@@ -131,6 +131,8 @@ var retriableTexts = anyOf(
 	`^connection lost before \w+ completed`, `^not currently connected`, `^pingresp not received`,
 	// Pulsar
 	`^connection (error|closed)$`, `^request timed out$`, `when con closed$`,
+	`exceeded max number of redirection`, `by a non-open transaction`,
+	`\bConsumerNotFound\b`, // an acknowledgement has crossed the closing of its consumer
 	`\b(ServiceNotReady|TooManyRequests|TransactionCoordinatorNotFound)\b`,
 	`\b(TransactionNotFound|InvalidTxnStatus|TransactionConflict)\b`,
 )
