@@ -141,7 +141,7 @@ lint-nested: check-go ## Check the nested modules with go mod tidy, go vet and s
 		(cd "$${m%/*}" && $(GO) mod tidy -diff && $(GO) vet ./... && $(LINT) ./...) || exit 1; \
 	done
 
-race: check-go ## Run all tests, with fewer repetitions, under the race detector (needs a C compiler)
+race: check-go ## Run both tiers with -short under the race detector (needs a C compiler)
 	CGO_ENABLED=1 $(GO) test -race -short -parallel 1 -timeout $(RACE_TIMEOUT) $(PKGS)
 
 race-sample: check-go ## Run a twelfth of the tests under the race detector; PART=0 to 11, by default from the commit
