@@ -89,6 +89,9 @@ public class Clients implements AutoCloseable {
     public List<Object> called() {
         List<Object> calls = new ArrayList<>();
         callbacks.drainTo(calls);
+        // If its first assignment arrives before its metadata, the client reports that it has no partitions yet.
+        Object unresolved = Map.of("onPartitionsAssigned", List.of(List.of()));
+        if (calls.size() > 1 && unresolved.equals(calls.get(0))) calls.remove(0);
         return calls;
     }
 
