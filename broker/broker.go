@@ -45,6 +45,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/admin"
 	"github.com/flotilla-log/flotilla/broker/internal/base/keyring"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/health/disktime"
 	"github.com/flotilla-log/flotilla/broker/internal/load/growth"
 	"github.com/flotilla-log/flotilla/broker/internal/load/monitor"
@@ -55,6 +56,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/recovery/reconcile"
 	"github.com/flotilla-log/flotilla/broker/internal/secrets"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/overload"
 	"github.com/flotilla-log/flotilla/broker/internal/server/readiness"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/backup"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
@@ -146,6 +148,8 @@ type Broker struct {
 	mirrors      *links.Engine
 
 	producerMemory *records.ProducerMemory
+	memoryTotal    *pool.Total     // nil without a memory limit
+	overload       *overload.Guard // nil unless memory is also measured
 
 	cfg Config
 	log hclog.Logger
@@ -252,7 +256,7 @@ func New(cfg Config) (*Broker, error) {
 	b.guard.Believe(b.cfg.Seams.Now(), time.Now())
 	b.logGuard.Believe(time.Now(), time.Now())
 	b.metrics = metrics.New(cfg.Version)
-	b.metrics.MemoryLimit.Set(float64(b.plan().Limit))
+	b.limitMemory()
 	b.panics = panics.NewReporter(b.log, b.metrics.Recovered, cfg.Seams.BeforeTask)
 	b.quotas = quota.New(b.admin.LimitsNow, func(limit string) { b.metrics.Exceeded.WithLabelValues(limit).Inc() })
 	b.descriptors = descriptors.New(b.log)

@@ -199,6 +199,9 @@ type Config struct {
 	Iceberg IcebergConfig
 
 	Memory MemoryLimits
+	// MeasureMemory returns the broker's part of the memory of its process. With it and Memory.LimitBytes, the broker
+	// pauses and disconnects clients near the limit. One goroutine calls it ten times a second. nil: only pools count.
+	MeasureMemory func() MemoryMeasurement
 	// DiskReserve is the free space below which produce requests are refused with a retriable error. Default 128 MiB;
 	// negative: none.
 	DiskReserve int64

@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/console"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
@@ -24,6 +26,7 @@ import (
 // serve starts a server for each protocol that has a listener.
 func (b *Broker) serve(context.Context) error {
 	memory := server.NewBudget(b.cfg.Memory.RequestBytes)
+	memory.DrawOn(b.memoryTotal, pool.Buffer, memlimit.RequestsMin)
 	unauthenticated := &preauth.Limiter{MaxBytes: cmp.Or(int(b.plan().Unauthenticated), preauth.BytesPerBroker)}
 	batching := b.batchingPolicy()
 	b.fronts = map[*server.Protocol]*server.Server{}
@@ -49,6 +52,7 @@ func (b *Broker) serve(context.Context) error {
 	}
 	b.servers.Store(new(slices.Collect(maps.Values(b.fronts))))
 	b.watchPools(memory, unauthenticated)
+	b.watchMemory()
 	for _, l := range b.listeners {
 		b.wg.Go(func() {
 			if err := b.fronts[l.protocol].Serve(l.name, l.socket); err != nil && l.protocol == console.Protocol {

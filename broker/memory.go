@@ -15,4 +15,8 @@ func (c *Config) FitMemory(limitBytes int64) {
 }
 
 // plan sizes the buffers that have no field in Config.
-func (b *Broker) plan() memlimit.Plan { return memlimit.For(b.cfg.Memory.LimitBytes) }
+func (b *Broker) plan() memlimit.Plan {
+	p := memlimit.For(b.cfg.Memory.LimitBytes)
+	p.Total = b.memoryTotal
+	return p
+}

@@ -27,7 +27,7 @@ func (b *Broker) watchPools(requests *server.Budget, unauthenticated *preauth.Li
 		pools = append(pools, s.Watch()...)
 	}
 	if limit := b.plan().AllConnections; limit > 0 {
-		pools = append(pools, server.ShareConnections(slices.Collect(maps.Values(b.fronts)), limit, b.log))
+		pools = append(pools, server.ShareConnections(slices.Collect(maps.Values(b.fronts)), limit, b.memoryTotal, b.log))
 	}
 	b.metrics.LookAtPools(func() (all []pool.Usage) {
 		for _, usage := range pools {

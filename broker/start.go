@@ -263,15 +263,17 @@ func (b *Broker) openServices(context.Context) error {
 		Coordinators: b.coordinators, NewProducerID: b.newProducerID, HangingAfter: b.cfg.Timing.HangingAfter,
 		Settings: txn.Settings{TimeoutMax: b.cfg.TransactionMaxTimeout, Retention: b.cfg.TransactionalIDExpiration},
 		Guard:    &b.logGuard, Check: b.checkBatch, CheckKeys: b.modules.KeyPlacer.CheckPlacement,
-		MemoryBytes: b.plan().Transactions,
+		MemoryBytes: b.plan().Transactions, MemoryRoom: b.memoryTotal.StateRoom,
 	})
 	b.producerMemory = records.NewProducerMemory(b.plan().Limit/16, b.log)
+	b.producerMemory.Pool().DrawOn(b.memoryTotal)
 	b.records = records.New(b.route, records.Config{
 		Append: b.appendAdmitted, Fetched: b.countFetched, FetchBytes: b.cfg.Memory.FetchBytes,
 		Rack: b.cfg.Rack, NoFollowerReads: b.cfg.NoFollowerReads, FetchedInRack: b.metrics.FetchedInRack,
 		ReadBytes: b.plan().Reads, ReadAheadBytes: int(b.plan().ReadAhead), Check: b.checkBatch,
 	})
 	subscriptions := b.newSubscriptionPool()
+	subscriptions.DrawOn(b.memoryTotal)
 	b.exchangePressure(subscriptions)
 	b.queues = queues.New(b.route, queues.Config{Now: b.cfg.Seams.Now, Append: b.records.AppendOnce,
 		Guard: &b.logGuard, Sync: b.syncWithClock, OpenMax: b.cfg.Seams.QueueOpenMax, Believed: b.believedNow,
@@ -284,6 +286,7 @@ func (b *Broker) openServices(context.Context) error {
 		CheckReset:     b.checkOffsetsReset,
 		Guard:          &b.logGuard,
 		MemoryBytes:    b.plan().Groups,
+		MemoryRoom:     b.memoryTotal.StateRoom,
 	})
 	b.served = served{b.records, b.topics, b.groups, b.transactions, b.queues, &b.admin}
 	b.closers = append(b.closers, b.topics.Close, b.transactions.Close, b.queues.Close)

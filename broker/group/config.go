@@ -194,6 +194,8 @@ type Config struct {
 	// MemoryBytes lowers Settings.StateBytesMax to what the broker's memory allows. It is called when a term begins,
 	// and may be nil.
 	MemoryBytes func() int64
+	// MemoryRoom returns the bytes by which all state of the broker may still grow. It may be nil.
+	MemoryRoom func() int64
 	// ClockChecked reports whether the broker has compared its clock with those of the other brokers. Nothing expires
 	// by age before that. nil: it has.
 	ClockChecked func() bool

@@ -28,7 +28,9 @@ func (c *Coordinator) newLedger() *pool.Ledger {
 	if c.cfg.MemoryBytes != nil {
 		limit = min(limit, c.cfg.MemoryBytes())
 	}
-	return pool.NewLedger(memoryPool, limit, limit/int64(c.settings.GroupsMax), pool.NewWarning(c.logger, memoryPool))
+	l := pool.NewLedger(memoryPool, limit, limit/int64(c.settings.GroupsMax), pool.NewWarning(c.logger, memoryPool))
+	l.Room = c.cfg.MemoryRoom
+	return l
 }
 
 // Memory returns the bytes that the groups are charged, and their limit. Both are 0 unless the coordinator serves.

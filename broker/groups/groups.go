@@ -49,6 +49,8 @@ type Config struct {
 	Settings group.Settings
 	// MemoryBytes is for all coordinator partitions together. 0 leaves only the limits of Settings.
 	MemoryBytes int64
+	// MemoryRoom returns the bytes by which all state of the broker may still grow. It may be nil.
+	MemoryRoom func() int64
 }
 
 // Groups are all consumer groups of the cluster, as seen from one broker.
@@ -79,6 +81,7 @@ func (g *Groups) NewCoordinator(p service.Partition) (*group.Coordinator, error)
 		Level: g.route.Metadata.Level, Logger: g.log, Inherited: g.inheritedPartitions,
 		StreamsSettings: g.streamsSettingsOf,
 		MemoryBytes:     g.cfg.Coordinators.PerPartition(g.cfg.MemoryBytes),
+		MemoryRoom:      g.cfg.MemoryRoom,
 	})
 }
 

@@ -39,6 +39,7 @@ const (
 type Set struct {
 	// MemoryLimit is in bytes.
 	MemoryLimit prometheus.Gauge
+	memory      *memoryCollector
 
 	registry *prometheus.Registry
 	topics   topicMeters

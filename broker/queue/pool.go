@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"math"
 	"sync"
 	"sync/atomic"
 
@@ -16,7 +17,8 @@ const MemoryPoolName = "subscription_state"
 // Pressure says how far a tenant is beyond its share of a MemoryPool.
 type Pressure uint8
 
-// The levels of Pressure, in ascending order. Other tenants can take a tenant no further than BeyondShare.
+// The levels of Pressure, in ascending order. Other tenants can take a tenant no further than BeyondShare,
+// unless the whole broker has no more room for state.
 const (
 	WithinShare   Pressure = iota
 	BeyondShare            // the tenant has over 1/8 of the limit, and over 15/16 of what others leave
@@ -30,6 +32,7 @@ const (
 // Pressure, and slow its growth before they propose. A nil MemoryPool has no limit.
 type MemoryPool struct {
 	limit   int64
+	claim   *pool.Claim
 	warning *pool.Warning
 	used    atomic.Int64
 	peers   atomic.Pointer[map[string]Pressure] // see SetPeerPressures
@@ -56,6 +59,13 @@ func NewNamedMemoryPool(name string, limitBytes int64, logger hclog.Logger) *Mem
 	}
 	return &MemoryPool{limit: limitBytes, warning: pool.NewWarning(logger, name),
 		tenants: map[tenancy.Key]*tenantMemory{}}
+}
+
+// DrawOn makes the pool a part of a broker's total. It is called before any use.
+func (p *MemoryPool) DrawOn(total *pool.Total) {
+	if p != nil {
+		p.claim = total.Join(pool.State, p.used.Load)
+	}
 }
 
 // Usage returns the bytes that are charged, and the limit.
@@ -169,7 +179,7 @@ func (a *Account) Close() {
 }
 
 // Pressure returns the level of the Account's tenant, or that of its topic on another broker if that is higher.
-// It takes no lock.
+// It waits for no other Account.
 func (a *Account) Pressure() Pressure {
 	if a == nil {
 		return WithinShare
@@ -182,7 +192,24 @@ func (a *Account) Pressure() Pressure {
 }
 
 func (p *MemoryPool) pressureOn(t *tenantMemory) Pressure {
-	limit, tenant := p.limit, t.used.Load()
+	tenant := t.used.Load()
+	return max(p.pressureOfPool(tenant), p.pressureOfTotal(tenant))
+}
+
+// pressureOfTotal stops the large tenants of the pool when the broker's total has no more room for state.
+func (p *MemoryPool) pressureOfTotal(tenant int64) Pressure {
+	used := p.used.Load()
+	switch limit := p.claim.Limit(math.MaxInt64, used); {
+	case tenant > limit/4 && used >= limit:
+		return Exhausted
+	case tenant > limit/8 && tenant/pool.TenantFactor > limit-used:
+		return BeyondShare
+	}
+	return WithinShare
+}
+
+func (p *MemoryPool) pressureOfPool(tenant int64) Pressure {
+	limit := p.limit
 	switch {
 	case 2*tenant > 5*limit:
 		return Exhausted

@@ -49,6 +49,8 @@ type Config struct {
 	Settings txn.Settings
 	// MemoryBytes is for all coordinator partitions together. 0 leaves only the limits of Settings.
 	MemoryBytes int64
+	// MemoryRoom returns the bytes by which all state of the broker may still grow. It may be nil.
+	MemoryRoom func() int64
 	// Guard watches time.Now, for the whole broker.
 	Guard *wallclock.Guard
 	// Check returns the schema validation of one batch for a topic, or nil. It is optional.
@@ -89,7 +91,7 @@ func (t *Transactions) NewCoordinator(p service.Partition) (*txn.Coordinator, er
 		Partition: p, Machine: txn.NewMachine(t.log), NewProducerID: t.cfg.NewProducerID, Mark: t.markFor(p),
 		Logger: t.log, Settings: t.cfg.Settings, Guard: t.cfg.Guard, ClockChecked: t.route.Synced,
 		Level: t.route.Metadata.Level, MemoryBytes: t.cfg.Coordinators.PerPartition(t.cfg.MemoryBytes),
-		Internal: isReserved, Reserved: ofBrokers,
+		Internal: isReserved, Reserved: ofBrokers, MemoryRoom: t.cfg.MemoryRoom,
 	})
 }
 

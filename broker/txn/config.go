@@ -74,6 +74,8 @@ type Config struct {
 	// MemoryBytes lowers Settings.StateBytesMax to what the broker's memory allows. It is called when a term begins,
 	// and may be nil.
 	MemoryBytes func() int64
+	// MemoryRoom returns the bytes by which all state of the broker may still grow. It may be nil.
+	MemoryRoom func() int64
 	// Internal reports whether an ID is a broker's own. Such IDs serve all tenants, so no share limits them. nil: none is.
 	Internal func(id string) bool
 	// Reserved reports whether only brokers use an ID, also if it is on behalf of one client. nil: none is.

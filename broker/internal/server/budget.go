@@ -1,6 +1,7 @@
 package server
 
 import (
+	"container/list"
 	"context"
 	"errors"
 	"sync/atomic"
@@ -8,7 +9,6 @@ import (
 	"weak"
 
 	"github.com/hashicorp/go-hclog"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
@@ -21,28 +21,35 @@ const DefaultRequestBytes = 512 << 20
 // ErrNoMemory says that the Budget had no room in time. The request was not carried out, and the client may retry.
 var ErrNoMemory error = api.Errorf(api.CodeThrottled, "the broker is temporarily short of request memory: try again")
 
-// Budget bounds the bytes of requests that are in memory, over all protocols. Waiters are served in order.
+// Budget bounds the bytes of requests that are in memory, over all protocols. Waiters are served in order, except
+// during a run of evictions.
 //
 // The shares of tenants and users are Budgets too: see ShareOf. What a share holds also counts in its parent.
 type Budget struct {
-	room          *semaphore.Weighted
-	size          int64
-	used, waiting atomic.Int64
-	shares        *budgetShares
-	parent        *Budget // nil unless this is a share
-	user          string
+	size   int64
+	factor int64 // of a share: see shareOf
+	shares *budgetShares
+	parent *Budget // nil unless this is a share
+	user   string
+
+	// These change under budgetShares.mu.
+	used      atomic.Int64
+	waiters   list.List // of *waiter
+	evictions evictionRun
 }
 
 // NewBudget returns a Budget of the given size.
 func NewBudget(bytes int64) *Budget {
 	s := &budgetShares{tenants: map[tenancy.Key]*Budget{}, users: map[string]*Budget{},
-		retired: map[string]weak.Pointer[Budget]{}}
-	s.whole = newBudget(bytes, s)
+		retired: map[string]weak.Pointer[Budget]{}, queued: map[*Budget]struct{}{}}
+	s.whole = &Budget{size: bytes, shares: s}
 	return s.whole
 }
 
-func newBudget(bytes int64, s *budgetShares) *Budget {
-	return &Budget{room: semaphore.NewWeighted(bytes), size: bytes, shares: s}
+// DrawOn makes the Budget a part of a broker's total, with a minimum, or the default one for 0. It is called before any
+// use.
+func (b *Budget) DrawOn(total *pool.Total, kind pool.Kind, minimum int64) {
+	b.shares.claim = total.JoinWithMinimum(kind, minimum, b.shares.refresh)
 }
 
 // Watch makes the Budget log when it refuses or evicts a client, and returns its gauge. It is called before any use.
@@ -59,45 +66,52 @@ func (b *Budget) Clamp(n int64) int64 { return min(n, b.size) }
 // Acquire waits for n bytes. Evict sees that it waits.
 func (b *Budget) Acquire(ctx context.Context, n int64) error {
 	for level := b; level != nil; level = level.parent {
-		level.waiting.Add(1)
-		err := level.room.Acquire(ctx, n)
-		level.waiting.Add(-1)
+		err := level.await(ctx, n)
 		if err != nil {
 			b.releaseBelow(level, n)
 			return err
 		}
-		level.used.Add(n)
 	}
 	return nil
 }
 
 // TryAcquire takes n bytes if that needs no wait.
 func (b *Budget) TryAcquire(n int64) bool {
+	b.shares.mu.Lock()
+	defer b.shares.mu.Unlock()
 	for level := b; level != nil; level = level.parent {
-		taken := level.room.TryAcquire(n)
-		if !taken {
-			b.releaseBelow(level, n)
+		if !level.hasRoom(n) {
 			return false
 		}
+	}
+	b.take(n)
+	return true
+}
+
+// Overdraw takes n bytes at once, even beyond the size. It is for memory that is already in use.
+func (b *Budget) Overdraw(n int64) {
+	b.shares.mu.Lock()
+	defer b.shares.mu.Unlock()
+	b.take(n)
+}
+
+// take needs budgetShares.mu.
+func (b *Budget) take(n int64) {
+	for level := b; level != nil; level = level.parent {
 		level.used.Add(n)
 	}
-	return true
 }
 
 // Release returns n bytes.
 func (b *Budget) Release(n int64) { b.releaseBelow(nil, n) }
 
-// releaseBelow begins with the outermost level, so that a waiter that it wakes finds room in the parents.
 func (b *Budget) releaseBelow(end *Budget, n int64) {
-	if b != end {
-		b.parent.releaseBelow(end, n)
-		b.used.Add(-n)
-		b.room.Release(n)
+	b.shares.mu.Lock()
+	defer b.shares.mu.Unlock()
+	for level := b; level != end; level = level.parent {
+		level.give(n)
 	}
 }
-
-// wanted reports whether a client waits for the Budget or one of its parents.
-func (b *Budget) wanted() bool { return b != nil && (b.waiting.Load() > 0 || b.parent.wanted()) }
 
 // Reserve takes n bytes, or returns ErrNoMemory after the timeout or the end of ctx. The wait is bounded because
 // others may be waiting for what the caller already holds.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"container/list"
 	"maps"
 	"net"
 	"sync"
@@ -19,6 +20,7 @@ const idleSharesMax = 4096
 type budgetShares struct {
 	whole   *Budget
 	warning *pool.Warning
+	claim   *pool.Claim
 
 	mu      sync.Mutex
 	tenants map[tenancy.Key]*Budget
@@ -27,6 +29,10 @@ type budgetShares struct {
 	// share stays its user's until the garbage collector has found it unreachable.
 	retired map[string]weak.Pointer[Budget]
 	added   int
+
+	queued    map[*Budget]struct{} // the levels that have waiters
+	transfers list.List            // of *transfer, the oldest first
+	checking  bool                 // a timer will call check
 }
 
 func (s *budgetShares) retireIdle() {
@@ -78,11 +84,11 @@ func (s *budgetShares) newShare(who api.Principal) *Budget {
 }
 
 func (b *Budget) divide(factor int64) *Budget {
-	whole := b.shares.whole.size
-	share := newBudget(whole-whole/(factor+1), b.shares)
-	share.parent = b
-	return share
+	return &Budget{size: shareOf(b.shares.whole.size, factor), factor: factor, shares: b.shares, parent: b}
 }
+
+// shareOf returns the part of a whole that is factor times the rest.
+func shareOf(whole, factor int64) int64 { return whole - whole/(factor+1) }
 
 // For returns the share of the user who has last authenticated on a connection.
 func (b *Budget) For(nc net.Conn) *Budget { return b.ShareOf(userOf(nc)) }

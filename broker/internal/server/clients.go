@@ -37,6 +37,9 @@ type Introduction struct {
 	// Disconnect ends the connection, and tells the client the reason if the protocol can. It must not block. Any
 	// goroutine may call it, also after the end.
 	Disconnect func(reason string)
+	// Overloaded replaces Disconnect when the broker is short of memory. Clients must take its error as retriable. It may
+	// be nil.
+	Overloaded func(reason string)
 }
 
 // requester is who has sent a request in a protocol with a login per request. Its strings are labels.
@@ -209,14 +212,23 @@ func (s *Server) Disconnect(number uint64, reason string) {
 		if c.client.number != number {
 			return
 		}
-		c.client.ended.Store(true)
-		var grace time.Duration
-		if in := c.client.introduction.Load(); in != nil && in.Disconnect != nil {
-			in.Disconnect(reason)
-			grace = disconnectGrace
+		var tell func(reason string)
+		if in := c.client.introduction.Load(); in != nil {
+			tell = in.Disconnect
 		}
-		time.AfterFunc(grace, func() { _ = c.Close() }) // closing TLS can wait for a stalled client
+		c.disconnect(tell, reason)
 	})
+}
+
+// disconnect does not block. tell may be nil.
+func (c *Conn) disconnect(tell func(reason string), reason string) {
+	c.client.ended.Store(true)
+	var grace time.Duration
+	if tell != nil {
+		tell(reason)
+		grace = disconnectGrace
+	}
+	time.AfterFunc(grace, func() { _ = c.Close() }) // closing TLS can wait for a stalled client
 }
 
 // Clients lists the connections whose protocol has called Introduce.

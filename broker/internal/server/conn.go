@@ -10,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/server/preauth"
+	"github.com/flotilla-log/flotilla/broker/internal/server/readiness"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/rate"
 	"github.com/flotilla-log/flotilla/proto/tlsio"
@@ -68,7 +69,7 @@ type limitedListener struct {
 }
 
 func (l *limitedListener) Accept() (net.Conn, error) {
-	nc, err := l.Listener.Accept()
+	nc, err := l.acceptWithinMemory()
 	if err != nil {
 		return nil, err
 	}
@@ -94,6 +95,20 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 	return c, nil
 }
 
+// acceptWithinMemory resets the connections that need no login while the broker has no memory for them, so that their
+// clients try again. The others are refused at their login, by their user's share.
+func (l *limitedListener) acceptWithinMemory() (net.Conn, error) {
+	for {
+		nc, err := l.Listener.Accept()
+		_, authenticates := nc.(api.Conn)
+		if err != nil || authenticates || l.conns.Len() < connectionsMin || l.conns.broker.hasMemory() {
+			return nc, err
+		}
+		l.conns.broker.warning.Log("listener", l.name)
+		readiness.Reset(nc)
+	}
+}
+
 func (l *limitedListener) Close() error {
 	l.cancel()
 	return l.Listener.Close()
@@ -112,6 +127,7 @@ type Conn struct {
 	tenants       tenantSlots
 	user          atomic.Pointer[api.Principal] // the last one that AdmitTenant accepted
 	client        clientState
+	footprint     footprint
 }
 
 // RemoteAddr is the client's address, also behind a trusted proxy.
@@ -119,11 +135,13 @@ func (c *Conn) RemoteAddr() net.Addr { return c.remote }
 
 // Read implements net.Conn.
 func (c *Conn) Read(b []byte) (int, error) {
+	c.awaitPause()
 	if c.readsStopped.Load() {
 		return 0, net.ErrClosed
 	}
 	n, err := c.Conn.Read(b)
 	c.client.traffic.Add(rate.PublishedBytes, n)
+	c.footprint.unanswered.Add(int64(n))
 	if !c.known.Load() {
 		c.pending.Received(n)
 	}
@@ -135,6 +153,8 @@ func (c *Conn) Read(b []byte) (int, error) {
 
 // Write implements net.Conn.
 func (c *Conn) Write(b []byte) (int, error) {
+	c.beginWrite(len(b))
+	defer c.endWrite(len(b))
 	n, err := c.Conn.Write(b)
 	c.client.traffic.Add(rate.DeliveredBytes, n)
 	return n, err
@@ -169,6 +189,7 @@ func (c *Conn) authenticated() bool {
 // Close implements net.Conn.
 func (c *Conn) Close() error {
 	c.pending.Leave()
+	c.discardUnsent()
 	err := c.Conn.Close()
 	if !c.closed.Swap(true) {
 		c.tenants.release()
@@ -190,6 +211,8 @@ func WriteBuffers(nc net.Conn, buffers net.Buffers) error {
 			size += len(b)
 		}
 		c.client.traffic.Add(rate.DeliveredBytes, size)
+		c.beginWrite(size)
+		defer c.endWrite(size)
 	}
 	if tcp := plainSocket(nc); tcp != nil {
 		nc = tcp

@@ -1,11 +1,13 @@
 package server
 
 import (
+	"math"
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
@@ -34,32 +36,48 @@ func (s *connShares) release(h pool.Holder[*Conn]) {
 	s.counts.Add(h, -1)
 }
 
-// brokerConns bounds the authenticated connections of all servers together. The limits of the single servers add up
-// to more memory than a broker has.
+// connectionsMin is the number of connections that each server may have however short memory is. Operators can thus
+// always reach the broker.
+const connectionsMin = 64
+
+// brokerConns bounds the connections of all servers together. The limits of the single servers add up to more memory
+// than a broker has.
 type brokerConns struct {
 	connShares
-	limit   int64
+	limit   int64 // of authenticated connections
+	each    int64 // bytes that a connection is charged
+	servers []*Server
+	claim   *pool.Claim
 	warning *pool.Warning
 }
 
-// connectionBytes is what the gauge reports for each connection: its buffers, TLS state and goroutines.
-const connectionBytes = 64 << 10
-
-// ShareConnections makes servers share one limit of authenticated connections, and returns its gauge. The limit is
-// raised so that it leaves room beside any one full server. It is called before Serve.
-func ShareConnections(servers []*Server, limit int, logger hclog.Logger) func() pool.Usage {
-	all := &brokerConns{limit: int64(limit), warning: pool.NewWarning(logger, "connections")}
+// ShareConnections makes the connections of servers draw on a total, and share one limit of authenticated ones. It
+// returns their gauge, and is called before Serve. If the operator allows a server more connections, the limit is raised
+// to leave room beside them, and each is charged that much less.
+func ShareConnections(servers []*Server, limit int, total *pool.Total, logger hclog.Logger) func() pool.Usage {
+	all := &brokerConns{limit: int64(limit), servers: servers, warning: pool.NewWarning(logger, "connections")}
 	for _, s := range servers {
 		s.Conns.broker = all
 		all.limit = max(all.limit, int64(cap(s.Conns.slots))*4/3)
 	}
-	return func() pool.Usage {
-		all.mu.Lock()
-		defer all.mu.Unlock()
-		return pool.Usage{Name: "connections", Used: all.counts.Total() * connectionBytes,
-			Limit: all.limit * connectionBytes}
-	}
+	size := int64(limit) * memlimit.ConnectionBytes
+	all.each = max(size/all.limit, 1)
+	all.claim = total.JoinWithMinimum(pool.State, size/8, all.bytes)
+	return func() pool.Usage { return pool.Usage{Name: "connections", Used: all.bytes(), Limit: size} }
 }
+
+func (b *brokerConns) bytes() (n int64) {
+	for _, s := range b.servers {
+		n += int64(s.Conns.Len()) * b.each
+	}
+	return n
+}
+
+// affordable returns the number of connections for which the total has room.
+func (b *brokerConns) affordable() int64 { return b.claim.Limit(math.MaxInt64, b.bytes()) / b.each }
+
+// hasMemory may be called on nil.
+func (b *brokerConns) hasMemory() bool { return b == nil || b.bytes()/b.each < b.affordable() }
 
 // takeShare counts a connection for a user until release is called. CodeThrottled.
 func (cs *Conns) takeShare(c *Conn, who api.Principal) (release func(), err error) {
@@ -75,9 +93,10 @@ func (cs *Conns) takeShare(c *Conn, who api.Principal) (release func(), err erro
 	if cs.broker == nil {
 		return func() { cs.shares.release(h) }, nil
 	}
-	if whose := cs.broker.take(h, cs.broker.limit); whose != "" {
+	limit = min(cs.broker.limit, cs.broker.affordable())
+	if whose := cs.broker.take(h, limit); whose != "" {
 		cs.shares.release(h)
-		return nil, refuse(cs.broker.warning, whose, cs.broker.limit)
+		return nil, refuse(cs.broker.warning, whose, limit)
 	}
 	return func() {
 		cs.broker.release(h)

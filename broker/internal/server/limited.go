@@ -1,10 +1,8 @@
 package server
 
 import (
-	"io"
 	"net"
 	"net/http"
-	"sync/atomic"
 	"time"
 )
 
@@ -19,29 +17,6 @@ func (s *Server) Limited() bool { return s.Plan.Limit > 0 }
 
 // TransferTime is how long a client of a limited server may take to send or read n bytes while others wait.
 func TransferTime(n int64) time.Duration { return 2*time.Second + time.Duration(n)*time.Second>>20 }
-
-// Evict closes conn if others wait for the Budget at any time from after on, unless stop was called before.
-// It counts the time in short steps, which stretch when the broker itself is short of processor time.
-func (b *Budget) Evict(conn io.Closer, after time.Duration) (stop func()) {
-	const step = 100 * time.Millisecond
-	var stopped atomic.Bool
-	var check func()
-	check = func() {
-		switch after -= step; {
-		case stopped.Load():
-		case after <= 0 && b.wanted():
-			b.warn()
-			_ = conn.Close()
-		default:
-			time.AfterFunc(step, check)
-		}
-	}
-	first := time.AfterFunc(step, check)
-	return func() {
-		stopped.Store(true)
-		first.Stop()
-	}
-}
 
 // ReserveBody charges n bytes for a body that is about to be read, if the server is limited and the client has
 // authenticated. The caller calls arrived when it has read the body.

@@ -2,9 +2,20 @@ package server
 
 import "github.com/flotilla-log/flotilla/broker/internal/base/pool"
 
-// NewPool returns a Budget of bytes that belongs to the protocol, and that has metrics and a warning.
+// NewPool returns a Budget of bytes for the protocol's messages in transit. It draws on the broker's total, and has
+// metrics and a warning.
 func (s *Server) NewPool(name string, bytes int64) *Budget {
+	return s.newPool(name, pool.Buffer, bytes)
+}
+
+// NewStatePool is NewPool for what clients keep open.
+func (s *Server) NewStatePool(name string, bytes int64) *Budget {
+	return s.newPool(name, pool.State, bytes)
+}
+
+func (s *Server) newPool(name string, kind pool.Kind, bytes int64) *Budget {
 	b := NewBudget(bytes)
+	b.DrawOn(s.Plan.Total, kind, 0)
 	s.Pools = append(s.Pools, b.Watch(s.Name+"_"+name, s.Logger))
 	return b
 }

@@ -127,6 +127,7 @@ func NewServer(cfg Config) *Server {
 	s.Conns.connectTenant, s.Conns.refused = cfg.ConnectTenant, cfg.RefusedConnection
 	if s.Limited() {
 		s.Conns.limited, s.Deliveries = true, &Deliveries{budget: NewBudget(cfg.Plan.Deliveries)}
+		s.Deliveries.budget.DrawOn(cfg.Plan.Total, pool.Buffer, 0)
 	}
 	s.Stopping, s.stop = context.WithCancel(context.Background())
 	s.Aborting, s.abort = context.WithCancel(context.Background())

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
@@ -100,7 +101,7 @@ func TestListenersShareConnections(t *testing.T) {
 	for range 15 {
 		servers = append(servers, &Server{Conns: NewConns(1024, nil)})
 	}
-	usage := ShareConnections(servers, 2048, hclog.NewNullLogger())
+	usage := ShareConnections(servers, 2048, nil, hclog.NewNullLogger())
 	var open []*Conn
 	fill := func(who api.Principal) int {
 		before := len(open)
@@ -122,7 +123,7 @@ func TestListenersShareConnections(t *testing.T) {
 		if got := [3]int{fill(greedy), fill(colleague), fill(neighbor)}; got != [3]int{1792, 128, 112} {
 			t.Errorf("admitted: %v", got)
 		}
-		if used := usage().Used; used != int64(len(open))*connectionBytes {
+		if used := usage().Used; used != int64(len(open))*memlimit.ConnectionBytes {
 			t.Errorf("the gauge has %d bytes for %d connections", used, len(open))
 		}
 		for _, c := range open {

@@ -1,6 +1,8 @@
 // Package memlimit divides a broker's memory limit among its buffers.
 package memlimit
 
+import "github.com/flotilla-log/flotilla/broker/internal/base/pool"
+
 const (
 	kib = 1 << 10
 	mib = 1 << 20
@@ -9,16 +11,27 @@ const (
 // RequestsMin has room for the largest request of any protocol.
 const RequestsMin = 40 * mib
 
+// ConnectionBytes is the memory of an idle connection: its buffers, TLS state and goroutines.
+const ConnectionBytes = 64 * kib
+
+// budgetedMin is the lowest limit that has a Budget. Below it, an idle broker and the pools' minimums would fill one.
+const budgetedMin = 256 * mib
+
 // TablesMin and TablesMax bound Plan.Tables. Without a limit, tables get TablesMax.
 const TablesMin, TablesMax = 32 * mib, 256 * mib
 
 // Plan has the size of each buffer in bytes. A zero field leaves the buffer as it is without a limit.
 //
-// The sizes add up to much less than the limit. A budget counts a message once, but decoding and forwarding copy it,
-// and the garbage collector needs room to work.
+// A pool that clients fill reaches its size only if Total has the room. The buffers for replication and commits always
+// have theirs, because they free memory.
 type Plan struct {
 	// Limit is the memory of the whole broker.
 	Limit int64
+	// Budget is the memory that may be in use. The rest is for garbage, the program's code and the kernel. Above it,
+	// clients are paused, and above Critical they are disconnected.
+	Budget, Critical int64
+	// Total divides Budget among the pools. The broker sets it. It may be nil.
+	Total *pool.Total
 
 	Requests, Unauthenticated, Inflight, TailCache, Compaction int64
 	// Fetch is for one response, Reads for all reads in progress, and ReadAhead for those that outlive their fetch.
@@ -77,6 +90,9 @@ func For(limit int64) Plan {
 		AllConnections:  int(share(192*kib, 1024, 1<<30)),
 		Calls:           int(share(256*kib, 1024, 1<<30)),
 		Decoders:        int(share(512*mib, 1, 8)),
+	}
+	if limit >= budgetedMin {
+		p.Budget, p.Critical = limit/16*10, limit/16*11
 	}
 	if limit < 2048*mib { // a fixed size turns off the kernel's tuning, which distant clients need for throughput
 		p.SocketBuffer = 128 * kib

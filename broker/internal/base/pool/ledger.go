@@ -21,6 +21,9 @@ import (
 //  4. A pool can be over its limit, for example after an upgrade. A reserve of half the limit then serves the users
 //     that have grown little. One user may take an eighth of it and one tenant half. New items get half as much.
 type Ledger struct {
+	// Room is Total.StateRoom, or nil. When it is used up, only the reserve is left. It is set before any use.
+	Room func() int64
+
 	name         string
 	limit, least int64
 	warning      *Warning
@@ -133,6 +136,9 @@ func (l *Ledger) exceeded(u user, creates bool) string {
 		usable, reserve = limit-limit/8, reserve/2
 	}
 	total, tenant := l.held.Total(), l.held.OfTenant(u.tenant)
+	if l.Room != nil {
+		usable = total + min(usable-total, l.Room())
+	}
 	free := max(usable-total, reserve/2-tenant) // a small tenant does not depend on what the others leave
 	switch {
 	case l.grown[u] > max(UserFactor*free, reserve/8):
@@ -157,7 +163,8 @@ func (l *Ledger) HasRoom(k tenancy.Key, bytes int64) bool {
 	defer l.mu.Unlock()
 	total, tenant, reserve := l.held.Total()+bytes, l.held.OfTenant(k)+bytes, l.limit/4
 	inReserve := tenant <= reserve/2 && total <= l.limit+reserve
-	return bytes <= 0 || tenant <= l.shareOf(k) || inReserve
+	inTotal := l.Room == nil || bytes+tenant/UserFactor <= l.Room()
+	return bytes <= 0 || tenant <= l.shareOf(k) && inTotal || inReserve
 }
 
 // Crowds reports whether an item belongs to a large holder: its user has grown by an eighth of the limit, or its tenant

@@ -57,7 +57,7 @@ func newServer(front *server.Server, opts Options) *Server {
 		responses: front.NewPool("responses", opts.MaxResponseBytes), conns: map[*conn]struct{}{},
 		tooLarge:      rate.Sometimes{Interval: 10 * time.Minute},
 		sessions:      newSessionCache(opts.MaxFetchSessions, opts.MaxFetchSessionBytes),
-		shareSessions: front.NewPool("share_sessions", opts.MaxFetchSessionBytes),
+		shareSessions: front.NewStatePool("share_sessions", opts.MaxFetchSessionBytes),
 	}
 	front.Pools = append(front.Pools, s.sessions.watch(front.Name+"_fetch_sessions", s.log))
 	front.HandleTCP(s.serveConn)

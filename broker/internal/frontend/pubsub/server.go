@@ -71,7 +71,7 @@ func newServer(front *server.Server, opts Options) *Server {
 		unsent: g.Unsent, now: opts.Now, believed: opts.Believed, recovery: g.Recovery})
 	return &Server{opts: opts, front: front,
 		pushMemory: front.NewPool("pushes", cmp.Or(front.Plan.Responses, pushMemoryDefault)),
-		pushWaits:  front.NewPool("push_subscriptions", cmp.Or(front.Plan.Limit/16, waitingDefault))}
+		pushWaits:  front.NewStatePool("push_subscriptions", cmp.Or(front.Plan.Limit/16, waitingDefault))}
 }
 
 // push serves the push subscriptions until Stop.

@@ -73,7 +73,7 @@ func start(front *server.Server, h server.Host) error {
 		histories:  map[pulsar.Leader]*history{},
 		maxMessage: int(min(size, int64(max(h.MaxMessageBytes-2*framePadding, h.MaxMessageBytes/2))))}
 	s.admin.BatchBytes = max(s.admin.BatchBytes, min(s.maxMessage*3/2, h.MaxMessageBytes))
-	s.handleMemory = front.NewPool("handles", cmp.Or(front.Plan.Limit/8, handleMemoryDefault))
+	s.handleMemory = front.NewStatePool("handles", cmp.Or(front.Plan.Limit/8, handleMemoryDefault))
 	s.watchers = newWatchers(cmp.Or(front.Plan.Limit/32, 128<<20))
 	s.watchers.warning = pool.NewWarning(front.Logger, watchersPool)
 	front.Pools = append(front.Pools, s.watchers.usage)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/volatile"
 	"github.com/flotilla-log/flotilla/broker/route"
@@ -30,7 +31,7 @@ type Directory interface {
 	Unreserve(owner mq.Owner, bytes int)
 }
 
-// Config is what a Dispatcher needs. All but MemoryLimit is required.
+// Config is what a Dispatcher needs. All but MemoryLimit and Total is required.
 type Config struct {
 	Route       *route.Router
 	Directory   Directory
@@ -39,6 +40,8 @@ type Config struct {
 	Open func(context.Context, *mq.Queue) (mq.Store, error)
 	// MemoryLimit is the memory of the whole broker in bytes, or 0.
 	MemoryLimit int64
+	// Total is what the pools draw on. It may be nil.
+	Total *pool.Total
 }
 
 // Dispatcher holds the homes and proxies of one broker. It starts no goroutine until there is a queue.
@@ -53,6 +56,7 @@ type Dispatcher struct {
 	overBudget rate.Sometimes      // limits warnings
 	reading    *semaphore.Weighted // bytes that homes are reading from backlogs
 	unwritten  atomic.Int64        // bytes that receivers hold
+	claim      *pool.Claim         // for unwritten
 
 	ctx      context.Context
 	cancel   context.CancelFunc
@@ -87,6 +91,8 @@ func New(cfg Config) *Dispatcher {
 	}
 	d.serial.Store(rand.Uint64() >> 8)
 	d.budget, d.reading = volatile.NewBudget(d.limits.volatile), semaphore.NewWeighted(d.limits.reading)
+	d.budget.DrawOn(cfg.Total)
+	d.claim = cfg.Total.Join(pool.Buffer, d.unwritten.Load)
 	d.ctx, d.cancel = context.WithCancel(cfg.Route.Context)
 	return d
 }

@@ -10,13 +10,17 @@ import (
 
 // window returns the window to grant in place of the wanted one.
 func (d *Dispatcher) window(wanted int) int {
-	if d.unwritten.Load() > d.limits.unwritten/2 {
+	if d.unwritten.Load() > d.unwrittenLimit()/2 {
 		return windowMin
 	}
 	return min(wanted, windowMax)
 }
 
-func (d *Dispatcher) hasRoom() bool { return d.unwritten.Load() < d.limits.unwritten }
+func (d *Dispatcher) hasRoom() bool { return d.unwritten.Load() < d.unwrittenLimit() }
+
+func (d *Dispatcher) unwrittenLimit() int64 {
+	return d.claim.Limit(d.limits.unwritten, d.unwritten.Load())
+}
 
 // charge returns the deliveries for which there is memory. If there are others, it pauses the consumer and returns them
 // to the queue, as well as all that follow, which keeps their order.

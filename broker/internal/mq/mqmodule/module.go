@@ -52,14 +52,14 @@ func New(started func(mq.Operations, mq.Directory)) *Module { return &Module{sta
 func (m *Module) Open(h *module.Host) {
 	m.host = h
 	homes := &homes{}
-	m.topology = topology.New(h.Route, topology.Config{Homes: homes, MemoryLimit: h.Memory.Limit,
+	m.topology = topology.New(h.Route, topology.Config{Homes: homes, MemoryLimit: h.Memory.Limit, Total: h.Memory.Total,
 		CreateRegistry: func(ctx context.Context) error { return h.CreateStateTopic(ctx, mq.RegistryTopic) },
 		Topics:         h.Topics.AllowOffline(), TopicSettings: durable.TopicSettings(h.MaxMessageBytes),
 		Subscriptions: subscriptions{h.Queues, h}, Reach: h.Reach, MissedTTL: homes.missedTTL})
 	stores := durable.New(durable.Config{Route: h.Route, Directory: m.topology, DeadLetters: m,
 		Recover: m.topology.RecoverScheduler, Current: m.topology.IsCurrent})
 	m.dispatcher = dispatch.New(dispatch.Config{Route: h.Route, Directory: withoutStreams{m.topology}, DeadLetters: m,
-		Open: stores.Open, MemoryLimit: h.Memory.Limit})
+		Open: stores.Open, MemoryLimit: h.Memory.Limit, Total: h.Memory.Total})
 	m.publisher = publish.New(publish.Config{Route: h.Route, Directory: m.topology, Homes: m.dispatcher, Log: h.Records,
 		Admit: stores.Admit, Validate: m.validate, AlterTopic: h.Topics.AlterTopic, Gone: m.topology.Gone,
 		Now: h.Now, MemoryLimit: h.Memory.Limit, Scheduler: m.topology.Scheduler, Authority: h.Authority})
@@ -68,7 +68,7 @@ func (m *Module) Open(h *module.Host) {
 		Now: h.Now})
 	m.retention = &retention.Reconciler{Route: h.Route, Directory: m.topology, AlterTopic: h.Topics.AlterTopic}
 	m.streams = stream.New(stream.Config{Route: h.Route, Log: h.Records, Accounts: m.topology, Reachable: h.Reachable,
-		MemoryLimit: h.Memory.Limit})
+		MemoryLimit: h.Memory.Limit, Total: h.Memory.Total})
 	homes.Homes, homes.stores, homes.retention, homes.streams = m.dispatcher, stores, m.retention, m.streams
 	h.Queues.SetPolicies(queues.CopiedPolicies(stores))
 }

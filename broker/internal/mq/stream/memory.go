@@ -29,21 +29,26 @@ const (
 // stalled clients cannot stop all others.
 type memory struct {
 	limit int64
+	claim *pool.Claim
 	used  atomic.Int64  // by messages that are decoded and not yet written
 	reads chan struct{} // has an element for each fetch whose batches are in memory
 }
 
-func newMemory(broker int64) *memory {
+func newMemory(broker int64, total *pool.Total) *memory {
 	if broker <= 0 {
 		broker = 4 << 30
 	}
 	limit := min(max(broker/32, 8<<20), 128<<20)
-	return &memory{limit: limit, reads: make(chan struct{}, limit/(2<<20))}
+	m := &memory{limit: limit, reads: make(chan struct{}, limit/(2<<20))}
+	m.claim = total.Join(pool.Buffer, m.used.Load)
+	return m
 }
 
-func (m *memory) tight() bool { return m.used.Load() > m.limit/2 }
+func (m *memory) allowed() int64 { return m.claim.Limit(m.limit, m.used.Load()) }
 
-func (m *memory) full() bool { return m.used.Load() >= m.limit }
+func (m *memory) tight() bool { return m.used.Load() > m.allowed()/2 }
+
+func (m *memory) full() bool { return m.used.Load() >= m.allowed() }
 
 func (m *memory) window() int {
 	if m.tight() {

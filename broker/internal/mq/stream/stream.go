@@ -21,6 +21,7 @@ import (
 	"sync"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
@@ -38,7 +39,7 @@ type Accounts interface {
 	Unreserve(owner mq.Owner, bytes int)
 }
 
-// Config is what a Service needs. All but MemoryLimit is required.
+// Config is what a Service needs. All but MemoryLimit and Total is required.
 type Config struct {
 	Route    *route.Router
 	Log      Log
@@ -47,6 +48,8 @@ type Config struct {
 	Reachable func(api.BrokerID) bool
 	// MemoryLimit is the memory of the whole broker in bytes, or 0.
 	MemoryLimit int64
+	// Total is what the pools draw on. It may be nil.
+	Total *pool.Total
 }
 
 // Service reads streams for the clients of one broker. Close stops the consumers' goroutines and waits for them.
@@ -67,7 +70,7 @@ type Service struct {
 
 // New returns a Service. Other brokers get answers from Serve on.
 func New(cfg Config) *Service {
-	s := &Service{cfg: cfg, route: cfg.Route, memory: newMemory(cfg.MemoryLimit),
+	s := &Service{cfg: cfg, route: cfg.Route, memory: newMemory(cfg.MemoryLimit, cfg.Total),
 		owned: map[mq.Owner]map[*consumer]struct{}{}, meters: map[mq.QueueID]*streamMeter{}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s

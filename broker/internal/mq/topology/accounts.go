@@ -14,6 +14,7 @@ const statePool = "amqp_connection_state"
 // mutex is taken while its own is held.
 type accounts struct {
 	limit   int64
+	claim   *pool.Claim
 	warning *pool.Warning
 
 	mu     sync.Mutex
@@ -68,7 +69,7 @@ func (t *Topology) Reserve(owner mq.Owner, bytes int) error {
 func (a *accounts) reserve(owner mq.Owner, bytes int64) (_ mq.Holder, exceeded string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	c, free := a.open[owner], a.limit-a.shares.Total()
+	c, free := a.open[owner], a.claim.Limit(a.limit, a.shares.Total())-a.shares.Total()
 	if c == nil {
 		return mq.Holder{}, ""
 	}

@@ -112,9 +112,15 @@ func (t *Topology) forget(k registry.Key) {
 	delete(t.checks, k)
 }
 
+func (t *Topology) localUsed() int64 {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.local.Total()
+}
+
 // admitLocal checks that there is room for a local queue. The caller holds mu.
 func (t *Topology) admitLocal(q queue) error {
-	h, free := t.HolderOf(q.Queue), maxLocalBytes-t.local.Total()
+	h, free := t.HolderOf(q.Queue), t.localClaim.Limit(maxLocalBytes, t.local.Total())-t.local.Total()
 	tenantFree := free
 	if h.Tenant != tenancy.Default {
 		tenantFree = maxTenantLocalBytes - t.local.OfTenant(h.Tenant)

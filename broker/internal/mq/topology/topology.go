@@ -38,6 +38,8 @@ type Config struct {
 	MissedTTL func(q *mq.Queue, longest time.Duration)
 	// MemoryLimit is the memory of the whole broker in bytes, or 0.
 	MemoryLimit int64
+	// Total is what the pools draw on. It may be nil.
+	Total *pool.Total
 	// Reach returns the evidence that a broker is running, and that this one can connect to it.
 	Reach presence.Func
 }
@@ -51,6 +53,8 @@ type Topics interface {
 
 // Topology is one broker's view of virtual hosts, exchanges, queues, bindings and connections.
 type Topology struct {
+	localClaim *pool.Claim // for local
+
 	route    *route.Router
 	cfg      Config
 	registry *registry.Follower
@@ -109,6 +113,8 @@ func New(r *route.Router, cfg Config) *Topology {
 		rematching: map[string]bool{}, accounts: newAccounts(cfg.MemoryLimit, pool.NewWarning(r.Logger, statePool)),
 		parameters: map[registry.Key]string{}, usage: usage{counts: map[limitKey]int64{}},
 	}
+	t.accounts.claim = cfg.Total.Join(pool.State, func() int64 { return t.accounts.usage().Used })
+	t.localClaim = cfg.Total.Join(pool.State, t.localUsed)
 	t.topicOf = func(name string) *metadata.Topic { return r.Metadata.Latest().Topic(name) }
 	t.ctx, t.cancel = context.WithCancel(r.Context)
 	t.registry = registry.NewFollower(r, registry.Config{

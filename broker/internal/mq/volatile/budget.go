@@ -3,6 +3,7 @@ package volatile
 import (
 	"sync"
 
+	pools "github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
@@ -25,12 +26,16 @@ type Budget struct {
 
 type pool struct {
 	limit  int64
+	claim  *pools.Claim
 	mu     sync.Mutex
 	shares mq.Shares
 }
 
 // NewBudget returns a budget of limit bytes.
 func NewBudget(limit int64) *Budget { return &Budget{pool: &pool{limit: limit}} }
+
+// DrawOn makes the budget a part of a broker's total. It is called before any use.
+func (b *Budget) DrawOn(total *pools.Total) { b.claim = total.Join(pools.State, b.Used) }
 
 // For returns the same budget for the queues of a holder.
 func (b *Budget) For(h mq.Holder) *Budget { return &Budget{b.pool, h} }
@@ -46,8 +51,9 @@ func (b *Budget) Used() int64 {
 func (b *Budget) reserve(held, size int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	free := b.limit - b.shares.Total()
-	tooLarge := held+size > smallQueue && held+size > free-b.limit/4
+	limit := b.claim.Limit(b.limit, b.shares.Total())
+	free := limit - b.shares.Total()
+	tooLarge := held+size > smallQueue && held+size > free-limit/4
 	if tooLarge || b.shares.Exceeded(b.holder, size, free, free) != "" {
 		return false
 	}

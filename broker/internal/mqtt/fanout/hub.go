@@ -45,7 +45,8 @@ type Config struct {
 	// SubscriptionBytes bounds the memory of subscriptions, and separately each tenant's reads of named topics.
 	SubscriptionBytes int64
 
-	queued atomic.Int64
+	queued                          atomic.Int64
+	queuesClaim, subscriptionsClaim *pool.Claim
 
 	mu         sync.Mutex // guards the rest, after a hub's lock
 	subscribed pool.Shares[*Subscriber]
@@ -54,6 +55,17 @@ type Config struct {
 
 // Queued returns the bytes that wait for subscribers. A message counts once for each subscriber.
 func (c *Config) Queued() int64 { return c.queued.Load() }
+
+// DrawOn makes the queues and the subscriptions parts of a broker's total. It is called before any use.
+func (c *Config) DrawOn(total *pool.Total) {
+	c.queuesClaim = total.Join(pool.Buffer, c.Queued)
+	c.subscriptionsClaim = total.Join(pool.State, c.Subscribed)
+}
+
+func (c *Config) overBudget() bool {
+	queued := c.Queued()
+	return queued > c.queuesClaim.Limit(c.BudgetBytes, queued)
+}
 
 // Hub serves one tenant. It reads only while it has subscribers.
 type Hub struct {

@@ -43,7 +43,7 @@ func (s *Subscriber) checkRoom(bytes int64) error {
 	c := s.hub.cfg
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	free := c.SubscriptionBytes - c.subscribed.Total()
+	free := c.subscriptionsClaim.Limit(c.SubscriptionBytes, c.subscribed.Total()) - c.subscribed.Total()
 	if whose := c.subscribed.Exceeded(s.holder(), bytes, free, free); whose != "" {
 		return fmt.Errorf("%w: the %s's share of the broker's memory for subscriptions is full", mqtt.ErrLimit, whose)
 	}

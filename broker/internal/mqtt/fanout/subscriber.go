@@ -144,7 +144,7 @@ func (s *Subscriber) Hold(bytes int) {
 
 // MayHold reports whether the budget has room for the bytes that are held.
 func (s *Subscriber) MayHold() bool {
-	return s.held <= shortQueueBytes || s.hub.cfg.Queued() <= s.hub.cfg.BudgetBytes
+	return s.held <= shortQueueBytes || !s.hub.cfg.overBudget()
 }
 
 func (s *Subscriber) grow(bytes int) {
@@ -153,7 +153,7 @@ func (s *Subscriber) grow(bytes int) {
 }
 
 func (s *Subscriber) limit() int {
-	if s.hub.cfg.queued.Load() > s.hub.cfg.BudgetBytes {
+	if s.hub.cfg.overBudget() {
 		return shortQueueBytes
 	}
 	return queueBytes

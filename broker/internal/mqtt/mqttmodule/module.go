@@ -38,6 +38,7 @@ func (m *Module) Open(h *module.Host) {
 		}})
 	m.service = sessions.New(sessions.Config{Route: h.Route, Log: h.Records, Create: m.createTopic,
 		Now: h.Now, Believed: h.Believed, MemoryLimit: h.Memory.Limit, AllowsWill: h.AllowsWill, Reachable: h.Reachable,
+		Total:      h.Memory.Total,
 		RoutesWill: h.RoutesWill, Bridge: toQueues, Version: h.Version, Presence: h.Presence, Reach: h.Reach})
 	h.Metrics.LookAtMQTT(m.service.Usage)
 }

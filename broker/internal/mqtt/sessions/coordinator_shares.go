@@ -13,6 +13,11 @@ const storedPool = "mqtt_stored_sessions"
 // storedBytesMax is the memory for stored sessions, or 0 without a memory limit.
 func (s *Service) storedBytesMax() int64 { return s.MemoryLimit / 8 }
 
+// storedLimit is storedBytesMax, or less while the broker's total is short.
+func (c *coordinator) storedLimit(s *state.State) int64 {
+	return c.Service.claim.Limit(c.storedBytesMax(), s.HeapBytes())
+}
+
 // admit returns a batch without the sessions, wills, subscriptions and messages that would exceed a share. Older
 // brokers cannot apply a refusal, so only the tenants' budgets apply until all are upgraded.
 func (c *coordinator) admit(b *state.Batch) *state.Batch {
@@ -22,7 +27,7 @@ func (c *coordinator) admit(b *state.Batch) *state.Batch {
 	c.refuseNamed(b)
 	admitted := *b
 	c.read(func(s *state.State) {
-		admitted.Commands = s.Admit(b, c.storedBytesMax(), func(tenant tenancy.Key, user string) {
+		admitted.Commands = s.Admit(b, c.storedLimit(s), func(tenant tenancy.Key, user string) {
 			c.storedFull.Log("tenant", tenant.Name(), "user", tenancy.LoginName(user))
 		})
 	})
@@ -66,7 +71,7 @@ func (c *coordinator) withThrottle(s *state.State, b *state.Batch, i int, outcom
 		return outcome
 	}
 	x := s.SessionOf(state.Conn{Lease: b.Lease, Number: b.Commands[i].Conn})
-	if x == nil || !s.Throttles(x, c.storedBytesMax()) {
+	if x == nil || !s.Throttles(x, c.storedLimit(s)) {
 		return outcome
 	}
 	c.storedFull.Log("tenant", x.Key.Tenant.Name(), "user", tenancy.LoginName(x.User))

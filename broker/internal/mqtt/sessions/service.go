@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/module/presence"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/bridge"
@@ -58,6 +59,8 @@ type Config struct {
 	// Believed is the clock for expiry. It follows no jump ahead, and is zero while a restore has paused expiry.
 	Now, Believed func() time.Time
 	MemoryLimit   int64 // of the broker; 0: none
+	// Total is what the pools draw on. It may be nil.
+	Total *pool.Total
 	// AllowsWill applies the current ACLs to a will that is due. It may be nil.
 	AllowsWill func(user, topic string) bool
 	// RoutesWill reports whether a will may also go to a routing key of amq.topic.
@@ -76,6 +79,7 @@ type Service struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
 	hubs     fanout.Config
+	claim    *pool.Claim // for the stored sessions
 	cached   atomic.Pointer[rules.Set]
 	bases    sync.Map      // of partitions, by ID
 	queries  chan struct{} // bounds the calls for bases and retained messages
@@ -106,6 +110,8 @@ func New(cfg Config) *Service {
 		s.hubs.BudgetBytes = min(queuesBytes, cfg.MemoryLimit/16)
 		s.queries = make(chan struct{}, min(max(cfg.MemoryLimit/limitPerQuery, queriesMin), queriesMax))
 	}
+	s.hubs.DrawOn(cfg.Total)
+	s.claim = cfg.Total.Join(pool.State, func() int64 { return s.storedUsage().Used })
 	s.handleCalls()
 	return s
 }

@@ -60,7 +60,8 @@ func (c *consumer) available() bool {
 		return false
 	}
 	broker := c.sub.leader.service
-	room := c.outbox.before < outboxBytes && broker.outboxes.Load() < broker.budget || c.idle && c.outbox.before == 0
+	room := c.outbox.before < outboxBytes && broker.outboxes.Load() < broker.outboxesLimit() ||
+		c.idle && c.outbox.before == 0
 	c.starved = c.starved || !room
 	return room
 }

@@ -97,7 +97,7 @@ func (s *subscription) newItem(e *pulsar.Entry) *item {
 // full reports whether the subscription may track no more entries.
 func (s *subscription) full() bool {
 	n, broker := s.open.Len(), s.leader.service
-	budget := broker.budget
+	budget := broker.trackedLimit()
 	if !s.shared() { // these deliver without tracking, and leave the rest to those that cannot
 		budget /= 4
 	}
@@ -107,7 +107,7 @@ func (s *subscription) full() bool {
 // openMin is how many entries each subscription may track although the budget is used up. When these minimums have
 // filled the budget a second time, it falls to about what a consumer is charged for.
 func (s *Service) openMin() int {
-	if s.tracked.Load() > 2*s.budget {
+	if s.tracked.Load() > 2*s.trackedLimit() {
 		return openMin / 10
 	}
 	return openMin

@@ -93,7 +93,7 @@ func (s *subscription) page(w *window, at moment) record.Offset {
 // the partition's ranges to the messages that are due.
 func (s *subscription) delayedLimit() int {
 	broker := s.leader.service
-	room := min((broker.budget/2-broker.tracked.Load())/itemBytes, partitionRangesMax/2-s.leader.machine.Ranges())
+	room := min((broker.trackedLimit()/2-broker.tracked.Load())/itemBytes, partitionRangesMax/2-s.leader.machine.Ranges())
 	return min(max(s.delayed.Len()+int(room), broker.openMin()/2), broker.delayedMax, s.leader.allowance().ranges/2)
 }
 

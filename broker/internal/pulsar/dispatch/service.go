@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/coordination"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/cursor"
@@ -27,8 +28,9 @@ type Service struct {
 
 	route *route.Router
 	// budget bounds the bytes in all outboxes, and separately those of all tracked entries.
-	budget            int64
-	outboxes, tracked atomic.Int64
+	budget                      int64
+	outboxes, tracked           atomic.Int64
+	outboxesClaim, trackedClaim *pool.Claim
 
 	expected expectedTopics
 
@@ -49,6 +51,22 @@ func New(r *route.Router, memoryLimit int64, delayed int, clocks Clocks) *Servic
 		clocks: clocks, compacting: make(chan struct{}, 1)}
 	s.handleCalls()
 	return s
+}
+
+// DrawOn makes the outboxes and the tracked entries parts of a broker's total. It is called before any use.
+func (s *Service) DrawOn(total *pool.Total) {
+	s.outboxesClaim = total.Join(pool.Buffer, s.outboxes.Load)
+	s.trackedClaim = total.Join(pool.State, s.tracked.Load)
+}
+
+func (s *Service) outboxesLimit() int64 { return s.outboxesClaim.Limit(s.budget, s.outboxes.Load()) }
+
+func (s *Service) trackedLimit() int64 { return s.trackedClaim.Limit(s.budget, s.tracked.Load()) }
+
+// Pools describes the outboxes and the tracked entries.
+func (s *Service) Pools() []pool.Usage {
+	return []pool.Usage{{Name: "pulsar_outboxes", Used: s.outboxes.Load(), Limit: s.budget},
+		{Name: "pulsar_tracked_entries", Used: s.tracked.Load(), Limit: s.budget}}
 }
 
 // TrackedBytes estimates the memory of the entries that subscriptions track.

@@ -43,6 +43,7 @@ func New(delayedMax int) *Module { return &Module{delayedMax: delayedMax} }
 func (m *Module) Open(h *module.Host) {
 	m.route, m.runWhenReady = h.Route, h.RunWhenReady
 	m.service = dispatch.New(h.Route, h.Memory.Limit, m.delayedMax, dispatch.Clocks{Now: h.Now, Believed: h.Believed})
+	m.service.DrawOn(h.Memory.Total)
 	m.service.Transactions = coordination.New(h.Route, h.Coordinators, h.Transactions)
 	h.Transactions.ResolveCursorsWith(m.service.ResolveAcknowledgements)
 	m.copier = partitioncopy.New(h.Route, m.service.Mirrored())
@@ -126,5 +127,5 @@ func (m *Module) eachSubscription(
 // KeepsHistory is false, because a cursor holds back the deletion of records in its own partition.
 func (*Module) KeepsHistory(*metadata.State, *metadata.Topic) bool { return false }
 
-// Status is empty, because the memory of subscriptions has its own metric.
-func (*Module) Status() module.Status { return module.Status{} }
+// Status describes the memory of the dispatchers.
+func (m *Module) Status() module.Status { return module.Status{Pools: m.service.Pools()} }

@@ -170,6 +170,7 @@ func devConfigs(a *cli.App, o devOptions) ([]broker.Config, error) {
 		cfg.AuditLog = defaultAuditLog
 		cfg.Traces, cfg.TracesRatio = o.traces, 1
 		cfg.FitMemory(int64(o.memory.bytes) / DevBrokers)
+		cfg.MeasureMemory = o.memory.meter(DevBrokers)
 		cfg.BootstrapExpect = DevBrokers
 		cfg.Version = a.Version
 		cfg.Timing.FastGossip = true

@@ -59,8 +59,11 @@ func (m *memoryLimit) detect() {
 	}
 }
 
-// apply sets Go's memory limit and logs the budgets of one broker. A quarter of the memory is left for what the kernel
-// also charges to the cgroup: the program's code, socket buffers and the page cache.
+// runtimeLimit is Go's memory limit. A quarter of the memory is left for what the kernel also charges to the cgroup: the
+// program's code, socket buffers and the page cache.
+func runtimeLimit(limit int64) int64 { return limit / 4 * 3 }
+
+// apply sets Go's memory limit and logs the budgets of one broker.
 func (m *memoryLimit) apply(log hclog.Logger, budgets broker.MemoryLimits) {
 	if m.err != nil {
 		log.Warn("cannot read the cgroup's memory limit: set --memory-limit", "error", m.err)
@@ -69,7 +72,7 @@ func (m *memoryLimit) apply(log hclog.Logger, budgets broker.MemoryLimits) {
 		return
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(int64(m.bytes) / 4 * 3)
+		debug.SetMemoryLimit(runtimeLimit(int64(m.bytes)))
 	}
 	source := "cgroup"
 	if m.stated {
@@ -88,6 +91,7 @@ func (m *memoryLimit) apply(log hclog.Logger, budgets broker.MemoryLimits) {
 func (o *brokerOptions) setMemory(cfg *broker.Config) {
 	cfg.Memory.MaxMessageBytes = int(o.maxMessage)
 	cfg.FitMemory(int64(o.memory.bytes))
+	cfg.MeasureMemory = o.memory.meter(1)
 	choose := func(flag string, stated cli.ByteSize, derived int64) int64 {
 		if o.memory.bytes == 0 || o.changed(flag) {
 			return int64(stated)

@@ -19,7 +19,15 @@ var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\13
 // MemoryLimit returns the lowest limit of the process's cgroup and its ancestors in bytes, or 0 if there is none. root
 // is the root file system. With an error, the result covers the files that could be read.
 func MemoryLimit(root fs.FS) (int64, error) {
-	s := search{root: root, lowest: unlimited}
+	s := find(root)
+	if s.lowest == unlimited {
+		return 0, s.err
+	}
+	return s.lowest, s.err
+}
+
+func find(root fs.FS) *search {
+	s := &search{root: root, lowest: unlimited}
 	group, v1 := memoryGroup(s.read("/proc/self/cgroup"))
 	for line := range strings.Lines(s.read("/proc/self/mountinfo")) {
 		before, after, _ := strings.Cut(line, " - ")
@@ -31,10 +39,7 @@ func MemoryLimit(root fs.FS) (int64, error) {
 			s.walk(unescape.Replace(mount[3]), unescape.Replace(mount[4]), group)
 		}
 	}
-	if s.lowest == unlimited {
-		return 0, s.err
-	}
-	return s.lowest, s.err
+	return s
 }
 
 func hasMemory(list string) bool { return slices.Contains(strings.Split(list, ","), "memory") }
@@ -57,6 +62,8 @@ type search struct {
 	root   fs.FS
 	lowest int64
 	err    error
+	// statistics is the file memory.stat of the process's own cgroup.
+	statistics string
 }
 
 // walk visits group and its ancestors in a mount that shows the cgroup top at mountPoint.
@@ -65,6 +72,7 @@ func (s *search) walk(top, mountPoint, group string) {
 	if !ok || strings.HasPrefix(below, "../") {
 		return
 	}
+	s.statistics = path.Join(mountPoint, below, "memory.stat")
 	for dir := path.Clean("/" + below); ; dir = path.Dir(dir) {
 		for _, name := range []string{"memory.max", "memory.high", "memory.limit_in_bytes"} {
 			file := path.Join(mountPoint, dir, name)

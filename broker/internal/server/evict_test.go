@@ -1,0 +1,91 @@
+package server
+
+import (
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// transferFor holds one byte for a time, and reports whether that ended without an eviction.
+func transferFor(t *testing.T, b *Budget, d time.Duration) bool {
+	if b.Acquire(t.Context(), 1) != nil {
+		return false
+	}
+	defer b.Release(1)
+	closed := make(chan struct{})
+	defer b.Evict(closeFunc(func() { close(closed) }), 3*time.Second)()
+	select {
+	case <-time.After(d):
+		return true
+	case <-closed:
+	case <-t.Context().Done():
+	}
+	return false
+}
+
+func TestAClientPassesHundredsOfStalledOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewBudget(8)
+		for range 300 {
+			go transferFor(t, b, time.Hour)
+		}
+		time.Sleep(6 * time.Second)
+		began := time.Now()
+		if !transferFor(t, b, 10*time.Millisecond) || time.Since(began) > time.Second {
+			t.Errorf("the client was evicted, or waited for %s", time.Since(began))
+		}
+		time.Sleep(10 * time.Second)
+		b.shares.mu.Lock()
+		defer b.shares.mu.Unlock()
+		if b.waiters.Len() > 0 || b.shares.checking {
+			t.Errorf("%d clients still wait; a timer runs: %t", b.waiters.Len(), b.shares.checking)
+		}
+	})
+}
+
+func TestSlowClientsEndARunOfEvictions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewBudget(8)
+		for range 40 {
+			go transferFor(t, b, time.Hour)
+		}
+		synctest.Wait()
+		began := time.Now()
+		var late atomic.Int64
+		var wg sync.WaitGroup
+		for range 50 {
+			wg.Go(func() {
+				for time.Since(began) < 5*time.Minute {
+					if !transferFor(t, b, 2*time.Second) && time.Since(began) > time.Minute {
+						late.Add(1)
+					}
+				}
+			})
+		}
+		wg.Wait()
+		if late.Load() > 0 {
+			t.Errorf("%d transfers within their time were evicted long after the stalled clients", late.Load())
+		}
+	})
+}
+
+func TestARunOfEvictionsSparesOtherUsers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewBudget(16)
+		for range 1000 {
+			go transferFor(t, b.ShareOf(greedy), time.Hour)
+		}
+		time.Sleep(5 * time.Second)
+		var wg sync.WaitGroup
+		for range 4 {
+			wg.Go(func() {
+				if !transferFor(t, b.ShareOf(neighbor), 2*time.Second) {
+					t.Error("a transfer within its time was evicted")
+				}
+			})
+		}
+		wg.Wait()
+	})
+}

@@ -1,0 +1,212 @@
+// Package overload keeps a broker within its memory limit when memory that no pool counts would exceed it. It measures
+// the memory in use, and takes the uncounted part away from what the pools may borrow. If that is not enough, it pauses
+// and then disconnects the clients that hold the most. It never touches the connections between brokers.
+package overload
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+	"github.com/flotilla-log/flotilla/broker/wake"
+)
+
+// Level says what a broker does about its memory. The numbers are the values of a metric.
+type Level int
+
+// The levels.
+const (
+	Normal Level = iota
+	// Pausing stops reading from the largest holders. If it lasts, those that do not read are disconnected.
+	Pausing
+	// Disconnecting disconnects the largest holders.
+	Disconnecting
+)
+
+const (
+	step = 100 * time.Millisecond
+	// round is the time that an action gets to take effect.
+	round = time.Second
+	// pause leaves a part of each round for reading. If replicas fill the memory, producers thus slow down but go on.
+	pause = round * 9 / 10
+	// patientRounds is the number of rounds at the level Pausing in which no client is disconnected.
+	patientRounds = 2
+	// idleCollection is the interval of forced collections while a shortage lasts and no client is disconnected.
+	idleCollection = 10 * time.Second
+	// reportedFor is how long a shortage stays in the cluster's status, and logEvery the interval of its warnings.
+	reportedFor, logEvery = time.Minute, 10 * time.Second
+)
+
+// Measurement is the memory of a broker.
+type Measurement struct {
+	// LiveBytes is what the last garbage collection has left, with the stacks and the runtime's own structures.
+	LiveBytes int64
+	// ExcessBytes is what garbage and socket buffers take beyond the room that is set aside for them.
+	ExcessBytes int64
+	// Collections counts the garbage collections.
+	Collections uint64
+}
+
+// Config is what a Guard needs. All fields are required.
+type Config struct {
+	Plan    memlimit.Plan
+	Measure func() Measurement
+	// Collect runs a garbage collection.
+	Collect func()
+	Clients func() []Client
+	Logger  hclog.Logger
+}
+
+// Status is what a Guard reports.
+type Status struct {
+	Level Level
+	// Recent says that the level was above Normal within the last minute.
+	Recent bool
+	// UsedBytes is the latest measurement.
+	UsedBytes int64
+	// Disconnects counts all clients that were disconnected, and RecentDisconnects those of the latest shortage.
+	Disconnects, RecentDisconnects int64
+}
+
+// Guard watches the memory of one broker. Run owns the fields that mu does not guard.
+type Guard struct {
+	cfg Config
+
+	collections uint64
+	collectedAt time.Time
+	counted     int64 // by the pools, at the previous step
+
+	rounds            int // of the present shortage
+	actedAt, loggedAt time.Time
+	actedOn, logged   Level
+	disconnected      bool // in the last round
+
+	mu      sync.Mutex
+	status  Status
+	shortAt time.Time
+}
+
+// New returns a Guard that does nothing until Run.
+func New(cfg Config) *Guard { return &Guard{cfg: cfg} }
+
+// Status may be called on nil.
+func (g *Guard) Status() Status {
+	if g == nil {
+		return Status{}
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	s := g.status
+	s.Recent = time.Since(g.shortAt) < reportedFor
+	return s
+}
+
+// Run returns when ctx ends. It takes no lock of a pool or a replica, so it also works while a disk hangs.
+func (g *Guard) Run(ctx context.Context) {
+	for wake.Pause(ctx, step) {
+		g.step()
+	}
+}
+
+func (g *Guard) step() {
+	used, level := g.measure()
+	due := level > g.actedOn || time.Since(g.actedAt) >= round
+	stale := g.disconnected || time.Since(g.collectedAt) >= idleCollection
+	if level > Normal && due && stale { // or more clients would be disconnected for memory that is already free
+		g.cfg.Collect()
+		used, level = g.measure()
+	}
+	g.report(used, level)
+	if level == Normal {
+		g.rounds, g.disconnected = 0, false
+	} else if due {
+		g.act(used, level)
+	}
+}
+
+// measure also tells the total what the pools do not count.
+func (g *Guard) measure() (used int64, level Level) {
+	plan := &g.cfg.Plan
+	m, counted := g.cfg.Measure(), plan.Total.Counted()
+	if m.Collections != g.collections {
+		g.collections, g.collectedAt = m.Collections, time.Now()
+		plan.Total.SetUncounted(m.LiveBytes - max(counted, g.counted))
+	}
+	g.counted = counted
+	used = m.LiveBytes + m.ExcessBytes
+	switch {
+	case used > plan.Critical:
+		return used, Disconnecting
+	case used > plan.Budget:
+		return used, Pausing
+	}
+	return used, Normal
+}
+
+func (g *Guard) report(used int64, level Level) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.status.Level, g.status.UsedBytes = level, used
+	if level == Normal {
+		return
+	}
+	if time.Since(g.shortAt) >= reportedFor {
+		g.status.RecentDisconnects = 0
+	}
+	g.shortAt = time.Now()
+}
+
+// act aims as far below the budget as the critical size is above it, so that the next shortage does not follow at once.
+func (g *Guard) act(used int64, level Level) {
+	plan, clients := &g.cfg.Plan, g.cfg.Clients()
+	excess := used - plan.Budget + (plan.Critical - plan.Budget)
+	rank(clients)
+	g.rounds++
+	paused := choose(clients, excess*int64(g.rounds), (*Client).heavy)
+	dropped := choose(clients, excess, func(c *Client) bool {
+		if level == Disconnecting {
+			return c.heavy() || c.Crowded
+		}
+		return c.Stalled && g.rounds > patientRounds
+	})
+	for _, c := range paused {
+		c.Pause(pause)
+	}
+	for _, c := range dropped {
+		c.Disconnect()
+	}
+	g.actedAt, g.actedOn, g.disconnected = time.Now(), level, len(dropped) > 0
+	g.countDisconnects(int64(len(dropped)))
+	g.log(used, paused, dropped)
+}
+
+func (g *Guard) countDisconnects(n int64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.status.Disconnects += n
+	g.status.RecentDisconnects += n
+}
+
+func (g *Guard) log(used int64, paused, dropped []Client) {
+	action, clients, text := Normal, paused, "raise the limit, or give this broker fewer replicas"
+	switch {
+	case len(dropped) > 0:
+		action, clients, text = Disconnecting, dropped, "disconnecting the clients that hold the most"
+	case len(paused) > 0:
+		action, text = Pausing, "pausing the clients that hold the most"
+	}
+	if action <= g.logged && time.Since(g.loggedAt) < logEvery {
+		return
+	}
+	g.logged, g.loggedAt = action, time.Now()
+	details := []any{"used_bytes", used, "budget_bytes", g.cfg.Plan.Budget}
+	if len(clients) > 0 {
+		details = append(details, "clients", len(clients), "largest", clients[0].Addr, "protocol", clients[0].Protocol,
+			"user", tenancy.LoginName(clients[0].User))
+	}
+	g.cfg.Logger.Warn("memory is near its limit: "+text, details...)
+}

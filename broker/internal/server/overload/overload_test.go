@@ -1,0 +1,112 @@
+package overload
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
+)
+
+const mib = 1 << 20
+
+// model is a broker with 512 MiB. Its measurement changes only with a collection.
+type model struct {
+	*Guard
+	live            int64
+	measured        Measurement
+	open            map[*Client]bool
+	paused, dropped map[string]int // by user
+}
+
+func newModel(base int64) *model {
+	m := &model{live: base, open: map[*Client]bool{}, paused: map[string]int{}, dropped: map[string]int{}}
+	plan := memlimit.For(512 * mib)
+	plan.Total = pool.NewTotal(plan.Budget)
+	m.Guard = New(Config{Plan: plan, Measure: func() Measurement { return m.measured }, Collect: m.collect,
+		Logger: hclog.NewNullLogger(), Clients: func() (all []Client) {
+			for c := range m.open {
+				all = append(all, *c)
+			}
+			return all
+		}})
+	return m
+}
+
+func (m *model) collect() {
+	m.measured = Measurement{LiveBytes: m.live, Collections: m.measured.Collections + 1}
+}
+
+// connect adds clients that each really hold so many bytes.
+func (m *model) connect(count int, holds int64, like Client) {
+	for range count {
+		c := like
+		c.Pause = func(time.Duration) { m.paused[c.User]++ }
+		c.Disconnect = func() {
+			delete(m.open, &c)
+			m.dropped[c.User]++
+			m.live -= holds
+		}
+		m.open[&c] = true
+		m.live += holds
+	}
+	m.collect()
+}
+
+func (m *model) run(d time.Duration) {
+	for range d / step {
+		time.Sleep(step)
+		m.step()
+	}
+}
+
+func TestClientsArePausedBeforeTheyAreDisconnected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newModel(30 * mib)
+		m.connect(1, 2*mib, Client{User: "producer", Bytes: 2 * mib})
+		m.connect(300, mib, Client{User: "devices", Bytes: mib, Stalled: true})
+		m.run(patientRounds * round)
+		if m.paused["devices"] == 0 || len(m.dropped) > 0 || m.Status().Level != Pausing {
+			t.Fatalf("paused %v, disconnected %v: %+v", m.paused, m.dropped, m.Status())
+		}
+		m.run(10 * round)
+		want := Status{Recent: true, UsedBytes: 290 * mib, Disconnects: 42, RecentDisconnects: 42}
+		if m.Status() != want || m.paused["producer"]+m.dropped["producer"] > 0 {
+			t.Errorf("paused %v, disconnected %v: %+v", m.paused, m.dropped, m.Status())
+		}
+		if got := m.cfg.Plan.Total.Division().Uncounted; got != m.live {
+			t.Errorf("the total knows of %d uncounted bytes, of %d", got, m.live)
+		}
+		m.run(reportedFor)
+		if m.Status().Recent {
+			t.Error("the shortage is still reported")
+		}
+	})
+}
+
+func TestIdleConnectionsGoWhenMemoryIsCritical(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newModel(110 * mib)
+		m.connect(5, 0, Client{User: "neighbour", Bytes: mib, Crowded: true})
+		m.connect(2000, mib/8, Client{User: "devices", Crowded: true})
+		m.run(step)
+		if m.live > m.cfg.Plan.Budget || m.dropped["neighbour"] > 0 {
+			t.Errorf("%d bytes are in use after disconnecting %v", m.live, m.dropped)
+		}
+	})
+}
+
+func TestReplicasThatFillTheBudgetDisconnectNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newModel(340 * mib)
+		m.connect(100, 0, Client{User: "consumers", Crowded: true})
+		m.connect(1, 0, Client{User: "producer", Bytes: mib, Crowded: true})
+		m.run(time.Minute)
+		if len(m.dropped) > 0 || m.paused["consumers"] > 0 || m.measured.Collections > 8 {
+			t.Errorf("paused %v, disconnected %v, %d collections", m.paused, m.dropped, m.measured.Collections)
+		}
+	})
+}
