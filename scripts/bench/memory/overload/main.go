@@ -8,10 +8,10 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"os"
 	"sync"
 	"time"
 
+	"github.com/flotilla-log/flotilla/scripts/measure"
 	"github.com/flotilla-log/flotilla/scripts/ports"
 	"github.com/flotilla-log/flotilla/scripts/procs"
 )
@@ -28,7 +28,8 @@ type options struct {
 func main() {
 	var o options
 	flag.StringVar(&o.binary, "flotilla", "bin/flotilla", "the flotilla binary")
-	flag.StringVar(&o.parent, "cgroup", ownCgroup(), "directory in which to create cgroups; required with cgroup v2")
+	flag.StringVar(&o.parent, "cgroup", measure.OwnCgroup(),
+		"directory in which to create cgroups; required with cgroup v2")
 	flag.StringVar(&o.profile, "heap", "", "file for a heap profile of the first broker, taken halfway")
 	flag.Int64Var(&o.limitMiB, "limit", 512, "memory limit of each broker in MiB")
 	flag.DurationVar(&o.duration, "time", 30*time.Second, "duration of the overload")
@@ -42,7 +43,7 @@ func main() {
 type rig struct {
 	options
 	cluster     *procs.Cluster
-	groups      [brokers]cgroup
+	groups      [brokers]measure.Cgroup
 	sqs, pubsub []string
 	leaders     [brokers]int // of the log's partitions, at the start
 	ledger      ledger
@@ -56,14 +57,14 @@ func run(ctx context.Context, o options) (err error) {
 	defer lease.Release()
 	r := &rig{options: o, sqs: lease.Addrs[:brokers], pubsub: lease.Addrs[brokers:]}
 	for i := range brokers {
-		if r.groups[i], err = newCgroup(o.parent, o.limitMiB<<20); err != nil {
+		if r.groups[i], err = measure.NewCgroup(o.parent, o.limitMiB<<20); err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, os.Remove(string(r.groups[i]))) }()
+		defer func() { err = errors.Join(err, r.groups[i].Remove()) }()
 	}
 	cluster, c, err := procs.Serve(ctx, procs.Config{Binary: o.binary, Brokers: brokers, Kafka: true, Metrics: true,
 		Wrap: func(i int, argv []string) []string {
-			return r.groups[i].wrap(append(argv, "--sqs-addr", r.sqs[i], "--pubsub-addr", r.pubsub[i]))
+			return r.groups[i].Wrap(append(argv, "--sqs-addr", r.sqs[i], "--pubsub-addr", r.pubsub[i]))
 		}})
 	if err != nil {
 		return err
@@ -99,7 +100,7 @@ func (r *rig) overload(ctx context.Context, loads []*workload) error {
 	for err == nil && time.Since(began) < r.duration {
 		time.Sleep(100 * time.Millisecond)
 		for i, g := range r.groups {
-			peaks[i] = max(peaks[i], g.usage()>>20)
+			peaks[i] = max(peaks[i], g.Usage()>>20)
 		}
 		if err = errors.Join(ctx.Err(), r.checkAlive()); err == nil && r.profile != "" && time.Now().After(half) {
 			err, r.profile = r.cluster.Profile(ctx, 0, "heap", r.profile), ""
@@ -112,7 +113,7 @@ func (r *rig) overload(ctx context.Context, loads []*workload) error {
 
 func (r *rig) checkAlive() error {
 	for i, g := range r.groups {
-		if g.kills() > 0 {
+		if g.Kills() > 0 {
 			return fmt.Errorf("broker %d was killed for lack of memory", i+1)
 		}
 		select {
