@@ -35,7 +35,7 @@ func (b *Broker) limitMemory() {
 // watchMemory runs when all pools have joined the total.
 func (b *Broker) watchMemory() {
 	if b.overload != nil {
-		b.runWhenReady("memory overload", b.overload.Run)
+		b.wg.Go(func() { b.overload.Run(b.ctx) })
 	}
 	if b.memoryTotal != nil {
 		b.runWhenReady("memory budget", b.refreshPools)

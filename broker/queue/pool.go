@@ -200,6 +200,7 @@ func (p *MemoryPool) pressureOn(t *tenantMemory) Pressure {
 func (p *MemoryPool) pressureOfTotal(tenant int64) Pressure {
 	used := p.used.Load()
 	switch limit := p.claim.Limit(math.MaxInt64, used); {
+	case tenant <= p.limit/8: // its least share
 	case tenant > limit/4 && used >= limit:
 		return Exhausted
 	case tenant > limit/8 && tenant/pool.TenantFactor > limit-used:

@@ -13,14 +13,14 @@ func TestAFullTotalRaisesThePressureWithinThePool(t *testing.T) {
 	p.DrawOn(total)
 	account := p.Open("orders")
 	account.Add(12 << 20)
-	total.SetUncounted(320 << 20)
+	total.SetUncounted(320<<20, 320<<20)
 	for _, want := range []Pressure{WithinShare, BeyondShare, Exhausted} {
 		if got := account.Pressure(); got != want {
 			t.Errorf("the level is %d, want %d", got, want)
 		}
 		account.Add(3 << 19)
 	}
-	total.SetUncounted(0)
+	total.SetUncounted(0, 0)
 	if got := account.Pressure(); got != WithinShare {
 		t.Errorf("with room in the total, the level is %d", got)
 	}

@@ -44,7 +44,7 @@ func TestOverloadLosesNothing(t *testing.T) {
 	report := regexp.MustCompile(`near its memory limit of 512 MiB.* disconnected [1-9]`)
 	c.Eventually("the status names the disconnection", func() error {
 		send()
-		status, err := c.Broker(2).ClusterStatus(t.Context())
+		status, err := c.Broker(2).Status(t.Context())
 		if !slices.ContainsFunc(status.Problems, func(p api.PartitionProblem) bool { return report.MatchString(p.Problem) }) {
 			return errors.Join(err, fmt.Errorf("the problems are %v", status.Problems))
 		}

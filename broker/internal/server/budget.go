@@ -130,6 +130,17 @@ func (b *Budget) Reserve(ctx context.Context, n int64, timeout time.Duration) er
 	return nil
 }
 
+// reserveMore is Reserve for a caller that already holds bytes. If nobody else holds any, the caller may fill the whole
+// size even while the total is short, because it would wait for itself.
+func (b *Budget) reserveMore(ctx context.Context, held, n int64, timeout time.Duration) error {
+	alone := held > 0 && b.shares.whole.used.Load() == held
+	if alone && held+n <= b.size {
+		b.Overdraw(n)
+		return nil
+	}
+	return b.Reserve(ctx, n, timeout)
+}
+
 // Account is what one request or stream holds of a Budget. Its owner defers Close, so that no error or panic leaks
 // memory. It is safe for concurrent use.
 type Account struct {
@@ -139,7 +150,7 @@ type Account struct {
 
 // Reserve is Budget.Reserve. It must not be called after Close.
 func (a *Account) Reserve(ctx context.Context, n int64, timeout time.Duration) error {
-	err := a.Budget.Reserve(ctx, n, timeout)
+	err := a.Budget.reserveMore(ctx, a.Held(), n, timeout)
 	if err == nil {
 		a.held.Add(n)
 	}

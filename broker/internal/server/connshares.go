@@ -93,7 +93,10 @@ func (cs *Conns) takeShare(c *Conn, who api.Principal) (release func(), err erro
 	if cs.broker == nil {
 		return func() { cs.shares.release(h) }, nil
 	}
-	limit = min(cs.broker.limit, cs.broker.affordable())
+	limit = cs.broker.limit
+	if cs.Len() > connectionsMin {
+		limit = min(limit, cs.broker.affordable())
+	}
 	if whose := cs.broker.take(h, limit); whose != "" {
 		cs.shares.release(h)
 		return nil, refuse(cs.broker.warning, whose, limit)

@@ -58,10 +58,10 @@ func (h *Holding) Fits(n int64) (limit int64, ok bool) {
 // Hold waits until n more bytes may be in memory. It reports a long wait to blocked, and its end with an empty reason.
 func (h *Holding) Hold(ctx context.Context, n int64, blocked func(reason string)) error {
 	budget, more := h.budget(), h.charge(h.held+n)-h.reserved
-	if budget.Reserve(ctx, more, HoldMax) != nil {
+	if budget.reserveMore(ctx, h.reserved, more, HoldMax) != nil {
 		blocked("low on memory")
 		defer blocked("")
-		for budget.Reserve(ctx, more, StallTimeout) != nil {
+		for budget.reserveMore(ctx, h.reserved, more, StallTimeout) != nil {
 			if h.reserved > 0 || ctx.Err() != nil { // others may be waiting for what this connection has
 				return ErrNoMemory
 			}

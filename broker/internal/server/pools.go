@@ -14,8 +14,12 @@ func (s *Server) NewStatePool(name string, bytes int64) *Budget {
 }
 
 func (s *Server) newPool(name string, kind pool.Kind, bytes int64) *Budget {
+	var minimum int64
+	if kind == pool.Buffer {
+		minimum = min(2*s.Plan.Fetch, bytes/4) // one user's full response leaves room for another's
+	}
 	b := NewBudget(bytes)
-	b.DrawOn(s.Plan.Total, kind, 0)
+	b.DrawOn(s.Plan.Total, kind, minimum)
 	s.Pools = append(s.Pools, b.Watch(s.Name+"_"+name, s.Logger))
 	return b
 }

@@ -16,7 +16,7 @@ import (
 func shortServer() *Server {
 	plan := memlimit.For(512 << 20)
 	plan.Total = pool.NewTotal(plan.Budget)
-	plan.Total.SetUncounted(plan.Budget)
+	plan.Total.SetUncounted(plan.Budget, plan.Budget)
 	return NewServer(Config{Name: "test", Plan: plan})
 }
 
@@ -29,20 +29,29 @@ func TestSharesShrinkWithTheTotal(t *testing.T) {
 			t.Fatal("an empty pool refused a message above its minimum")
 		}
 		share.Release(10 << 20)
-		for share.TryAcquire(128 << 10) {
+		for share.TryAcquire(256 << 10) {
 			taken++
 		}
-		if taken != 14 || !b.ShareOf(neighbor).TryAcquire(128<<10) {
+		if taken != 14 || !b.ShareOf(neighbor).TryAcquire(256<<10) {
 			t.Fatalf("one user took %d sixteenths of the minimum, or left nothing", taken)
 		}
 		time.AfterFunc(time.Second, func() {
-			s.Plan.Total.SetUncounted(0)
+			s.Plan.Total.SetUncounted(0, 0)
 			s.Plan.Total.Refresh()
 		})
 		if err := share.Reserve(t.Context(), 8<<20, 2*time.Second); err != nil {
 			t.Errorf("a waiter did not get the room that became free: %v", err)
 		}
 	})
+}
+
+func TestAnAccountDoesNotWaitForItself(t *testing.T) {
+	a := Account{Budget: shortServer().NewPool("messages", 8<<20)}
+	for mib := range 9 {
+		if err := a.Reserve(t.Context(), 1<<20, time.Millisecond); (err == nil) != (mib < 8) {
+			t.Errorf("with %d of 8 MiB held: %v", mib, err)
+		}
+	}
 }
 
 // pipes is a listener with so many waiting clients, which never read.
@@ -81,7 +90,7 @@ func TestConnectionsWithoutALoginDrawOnTheTotal(t *testing.T) {
 	if got := [2]int{connect(first), connect(second)}; got != [2]int{300, connectionsMin} {
 		t.Errorf("the servers accepted %v", got)
 	}
-	first.Plan.Total.SetUncounted(0)
+	first.Plan.Total.SetUncounted(0, 0)
 	if got := connect(first); got != 800 {
 		t.Errorf("with enough memory, the server has %d connections", got)
 	}

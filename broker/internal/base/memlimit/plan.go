@@ -15,7 +15,7 @@ const RequestsMin = 40 * mib
 const ConnectionBytes = 64 * kib
 
 // budgetedMin is the lowest limit that has a Budget. Below it, an idle broker and the pools' minimums would fill one.
-const budgetedMin = 256 * mib
+const budgetedMin = 384 * mib
 
 // TablesMin and TablesMax bound Plan.Tables. Without a limit, tables get TablesMax.
 const TablesMin, TablesMax = 32 * mib, 256 * mib

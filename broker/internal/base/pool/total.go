@@ -39,6 +39,7 @@ const (
 type Total struct {
 	size                int64
 	minimums, uncounted atomic.Int64
+	lasting             atomic.Int64 // see SetUncounted
 	borrowed            [State + 1]atomic.Int64
 
 	mu     sync.Mutex
@@ -104,8 +105,12 @@ func (t *Total) Counted() (bytes int64) {
 	return bytes
 }
 
-// SetUncounted records how much memory is in use besides that of the pools.
-func (t *Total) SetUncounted(bytes int64) { t.uncounted.Store(max(bytes, 0)) }
+// SetUncounted records how much memory is in use besides that of the pools, and how much of it has been for some
+// time. Only the latter limits state, because a client that is refused state may not try again.
+func (t *Total) SetUncounted(bytes, lasting int64) {
+	t.uncounted.Store(max(bytes, 0))
+	t.lasting.Store(max(lasting, 0))
+}
 
 // Division is the state of a Total, in bytes. The parts add up to its size. Free is negative while it is exceeded.
 type Division struct{ Uncounted, Minimums, State, Buffers, Free int64 }
@@ -126,7 +131,7 @@ func (t *Total) StateRoom() int64 {
 	if t == nil {
 		return math.MaxInt64
 	}
-	lendable := t.size - t.uncounted.Load() - t.minimums.Load()
+	lendable := t.size - t.lasting.Load() - t.minimums.Load()
 	return lendable - lendable/buffersShare - t.borrowed[State].Load()
 }
 

@@ -39,11 +39,11 @@ func TestIdlePoolsLendAndKeepTheirMinimum(t *testing.T) {
 	}
 	a.used = 0
 	total.Refresh()
-	total.SetUncounted(30 * mib)
+	total.SetUncounted(30*mib, 30*mib)
 	if got := b.fill(); got != 68 {
 		t.Errorf("beside 30 MiB that no pool counts, the second pool got %d MiB", got)
 	}
-	total.SetUncounted(500 * mib)
+	total.SetUncounted(500*mib, 500*mib)
 	if got := a.fill(); got != 2 {
 		t.Errorf("in an exceeded total, a pool got %d MiB", got)
 	}
@@ -74,7 +74,7 @@ func TestAUserWhoFillsEveryPoolLeavesRoomInEach(t *testing.T) {
 				m.used += item
 			}
 		}
-		total.SetUncounted(100 * mib)
+		total.SetUncounted(100*mib, 100*mib)
 	}
 	for i, m := range pools {
 		if m.used < mib || m.free() < m.used/UserFactor {

@@ -51,9 +51,9 @@ func (b *Budget) Used() int64 {
 func (b *Budget) reserve(held, size int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	limit := b.claim.Limit(b.limit, b.shares.Total())
-	free := limit - b.shares.Total()
-	tooLarge := held+size > smallQueue && held+size > free-limit/4
+	used := b.shares.Total()
+	free := b.claim.Limit(b.limit, used) - used
+	tooLarge := held+size > smallQueue && held+size > b.limit-used-b.limit/4
 	if tooLarge || b.shares.Exceeded(b.holder, size, free, free) != "" {
 		return false
 	}

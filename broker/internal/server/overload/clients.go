@@ -28,8 +28,9 @@ func (c *Client) weight() int64 { return memlimit.ConnectionBytes + c.Bytes }
 // heavy reports whether the client's messages take more memory than its connection.
 func (c *Client) heavy() bool { return c.Bytes >= memlimit.ConnectionBytes }
 
-// rank puts the tenant that holds the most first, and within it the user, and then the connection. Many small
-// connections of one user thus come before the single larger one of another.
+// rank puts stalled clients first, because they may hold far more than their estimate. Next comes the tenant that holds
+// the most, and within it the user, and then the connection. Many small connections of one user thus come before the
+// single larger one of another.
 func rank(clients []Client) {
 	tenants, users := map[tenancy.Key]int64{}, map[string]int64{}
 	for _, c := range clients {
@@ -37,6 +38,12 @@ func rank(clients []Client) {
 		users[c.User] += c.weight()
 	}
 	slices.SortFunc(clients, func(a, b Client) int {
+		switch {
+		case a.Stalled && !b.Stalled:
+			return -1
+		case b.Stalled && !a.Stalled:
+			return 1
+		}
 		return cmp.Or(cmp.Compare(tenants[tenancy.Of(b.User)], tenants[tenancy.Of(a.User)]),
 			cmp.Compare(users[b.User], users[a.User]), cmp.Compare(b.Bytes, a.Bytes))
 	})

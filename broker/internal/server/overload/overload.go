@@ -37,6 +37,11 @@ const (
 	patientRounds = 2
 	// idleCollection is the interval of forced collections while a shortage lasts and no client is disconnected.
 	idleCollection = 10 * time.Second
+	// lastingAfter is how long uncounted memory must stay until it limits state.
+	lastingAfter = 5 * time.Second
+	// If disconnections free less than futileBytes, the memory is not that of clients. Those that read then stay until it
+	// grows by 1/growthShare of the limit.
+	futileBytes, growthShare = 1 << 20, 64
 	// reportedFor is how long a shortage stays in the cluster's status, and logEvery the interval of its warnings.
 	reportedFor, logEvery = time.Minute, 10 * time.Second
 )
@@ -78,16 +83,24 @@ type Guard struct {
 
 	collections uint64
 	collectedAt time.Time
-	counted     int64 // by the pools, at the previous step
+	counted     int64    // by the pools, at the previous step
+	uncounted   []sample // of the last lastingAfter, and the one before
 
 	rounds            int // of the present shortage
 	actedAt, loggedAt time.Time
 	actedOn, logged   Level
-	disconnected      bool // in the last round
+	disconnected      bool  // in the last round
+	usedThen          int64 // at the last round
+	tolerated         int64 // see futileBytes
 
 	mu      sync.Mutex
 	status  Status
 	shortAt time.Time
+}
+
+type sample struct {
+	at    time.Time
+	bytes int64
 }
 
 // New returns a Guard that does nothing until Run.
@@ -122,7 +135,7 @@ func (g *Guard) step() {
 	}
 	g.report(used, level)
 	if level == Normal {
-		g.rounds, g.disconnected = 0, false
+		g.rounds, g.disconnected, g.tolerated = 0, false, 0
 	} else if due {
 		g.act(used, level)
 	}
@@ -134,7 +147,7 @@ func (g *Guard) measure() (used int64, level Level) {
 	m, counted := g.cfg.Measure(), plan.Total.Counted()
 	if m.Collections != g.collections {
 		g.collections, g.collectedAt = m.Collections, time.Now()
-		plan.Total.SetUncounted(m.LiveBytes - max(counted, g.counted))
+		g.setUncounted(m.LiveBytes - max(counted, g.counted))
 	}
 	g.counted = counted
 	used = m.LiveBytes + m.ExcessBytes
@@ -145,6 +158,18 @@ func (g *Guard) measure() (used int64, level Level) {
 		return used, Pausing
 	}
 	return used, Normal
+}
+
+func (g *Guard) setUncounted(bytes int64) {
+	g.uncounted = append(g.uncounted, sample{time.Now(), bytes})
+	for len(g.uncounted) > 1 && time.Since(g.uncounted[1].at) >= lastingAfter {
+		g.uncounted = g.uncounted[1:]
+	}
+	lasting := bytes
+	for _, s := range g.uncounted {
+		lasting = min(lasting, s.bytes)
+	}
+	g.cfg.Plan.Total.SetUncounted(bytes, lasting)
 }
 
 func (g *Guard) report(used int64, level Level) {
@@ -166,9 +191,13 @@ func (g *Guard) act(used int64, level Level) {
 	excess := used - plan.Budget + (plan.Critical - plan.Budget)
 	rank(clients)
 	g.rounds++
+	if g.disconnected && g.usedThen-used < futileBytes {
+		g.tolerated = g.usedThen + plan.Limit/growthShare
+	}
+	g.usedThen = used
 	paused := choose(clients, excess*int64(g.rounds), (*Client).heavy)
 	dropped := choose(clients, excess, func(c *Client) bool {
-		if level == Disconnecting {
+		if level == Disconnecting && used > g.tolerated {
 			return c.heavy() || c.Crowded
 		}
 		return c.Stalled && g.rounds > patientRounds

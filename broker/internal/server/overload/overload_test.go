@@ -110,3 +110,46 @@ func TestReplicasThatFillTheBudgetDisconnectNobody(t *testing.T) {
 		}
 	})
 }
+
+func TestStalledClientsGoBeforeALargerTenant(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newModel(60 * mib)
+		m.connect(2000, 0, Client{User: "devices", Crowded: true})
+		m.connect(50, 6*mib, Client{User: "readers", Bytes: 2 * mib, Stalled: true})
+		m.run(5 * round)
+		if m.Status().Level != Normal || m.dropped["devices"] > 0 {
+			t.Errorf("disconnected %v: %+v", m.dropped, m.Status())
+		}
+	})
+}
+
+func TestFutileDisconnectionsEndUntilMemoryGrows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newModel(360 * mib)
+		for range 10 {
+			m.connect(1, 0, Client{User: "producers", Bytes: mib})
+			m.run(round)
+		}
+		m.connect(1, 10*mib, Client{User: "hoarder", Bytes: mib})
+		before := m.dropped["producers"]
+		m.run(round)
+		if before != 1 || m.dropped["hoarder"] != 1 {
+			t.Errorf("disconnected %d producers at first, and then %v", before, m.dropped)
+		}
+	})
+}
+
+func TestABurstDoesNotLimitState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newModel(0)
+		room := func(live int64) int64 {
+			m.live = live
+			m.collect()
+			m.run(lastingAfter)
+			return m.cfg.Plan.Total.StateRoom() / mib
+		}
+		if got := [3]int64{room(80 * mib), room(240 * mib), room(240 * mib)}; got != [3]int64{210, 210, 70} {
+			t.Errorf("state had room for %v MiB", got)
+		}
+	})
+}
