@@ -38,7 +38,7 @@ func play(ctx context.Context, o options, s scenario, rnd *rand.Rand) (r *report
 		return nil, err
 	}
 	defer func() {
-		if o.keep != "" && (r == nil || !r.good()) {
+		if o.keep != "" && (r == nil || !r.passes(s)) {
 			err = errors.Join(err, e.keepLogs(filepath.Join(o.keep, fmt.Sprint(s.name, "-", o.seed))))
 		}
 		err = errors.Join(err, e.close())

@@ -36,6 +36,14 @@ func (r *report) add(err error) {
 
 func (r *report) good() bool { return r.result.Good() && len(r.problems) == 0 }
 
+// passes reports whether this run alone is good and within the scenario's bound.
+func (r *report) passes(s scenario) bool {
+	l := &line{scenario: s}
+	l.add(r)
+	l.judge()
+	return l.good()
+}
+
 func (r *report) verdict() string {
 	if len(r.problems) > 0 {
 		return "FAIL"

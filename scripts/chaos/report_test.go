@@ -1,10 +1,12 @@
 package main
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/scripts/chaos/history"
 )
 
@@ -31,10 +33,32 @@ func TestRollingRestartIsJudged(t *testing.T) {
 	} {
 		l := &line{scenario: scenario{bound: boundRolling}}
 		h := &history.History{Produces: []history.Produce{c.produce}}
-		l.add(&report{lost: givenUp(h), gaps: []gap{{partition: p, time: c.gap}}})
+		r := &report{lost: givenUp(h), gaps: []gap{{partition: p, time: c.gap}}}
+		if got := r.passes(l.scenario); got != (c.missed == "") {
+			t.Errorf("%s: the run passes: %t", c.name, got)
+		}
+		l.add(r)
 		l.judge()
 		if got := strings.Join(l.boundsMissed, "; "); got != c.missed || l.good() != (c.missed == "") {
 			t.Errorf("%s: %q, want %q", c.name, got, c.missed)
+		}
+	}
+}
+
+// A conditional append whose retry is refused counts as given up, unless another record has its offset.
+func TestRefusedRetryIsCheckedAgainstTheLog(t *testing.T) {
+	p := history.Partition{Topic: condTopic}
+	refused := errors.Join(&client.Error{Code: client.CodeExpectedOffsetMismatch}, client.ErrOutcomeUnknown)
+	for stored, want := range map[history.Read]int{
+		{Offset: 7, Value: "other"}: 0,
+		{Offset: 7, Value: "own"}:   1,
+		{Offset: 6, Value: "other"}: 1,
+	} {
+		w := &workload{rec: history.NewRecorder(), trouble: map[string]int{}}
+		w.produceDone(history.Produce{Producer: "appender", Partition: p, Value: "own", Expected: 7}, 0, 0, refused)
+		w.rec.Final(history.Final{Partition: p, Records: []history.Read{stored}})
+		if got := givenUp(w.rec.History())["appender"]; got != want {
+			t.Errorf("with %+v in the log, %d writes were given up, want %d", stored, got, want)
 		}
 	}
 }

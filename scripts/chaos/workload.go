@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -180,11 +181,23 @@ func (w *workload) steady(p *client.Producer, partition int32, seq int64) {
 func givenUp(h *history.History) map[string]int {
 	lost := map[string]int{}
 	for _, p := range h.Produces {
-		if p.Outcome != history.OK && !p.Outbid {
+		if p.Outcome != history.OK && !cameSecond(h, p) {
 			lost[p.Producer]++
 		}
 	}
 	return lost
+}
+
+// cameSecond reports whether a conditional append lost its offset to another one. If only its retry was refused, the
+// client cannot know what became of the first attempt, so the final log decides.
+func cameSecond(h *history.History, p history.Produce) bool {
+	if !p.Outbid || p.Outcome == history.Failed {
+		return p.Outbid
+	}
+	winner := func(r history.Read) bool { return r.Offset == p.Expected && r.Value != p.Value }
+	return slices.ContainsFunc(h.Finals, func(f history.Final) bool {
+		return f.Partition == p.Partition && slices.ContainsFunc(f.Records, winner)
+	})
 }
 
 // produceDone adds what became of a record to the history.
@@ -201,8 +214,9 @@ func (w *workload) produceDoneIn(lives []int, op history.Produce, start time.Dur
 	case errors.Is(err, client.ErrOutcomeUnknown):
 		op.Outcome = history.Unknown
 	default:
-		op.Outcome, op.Outbid = history.Failed, errors.Is(err, client.CodeExpectedOffsetMismatch)
+		op.Outcome = history.Failed
 	}
+	op.Outbid = errors.Is(err, client.CodeExpectedOffsetMismatch)
 	if err != nil && !op.Outbid {
 		w.note("produce by "+op.Producer, err)
 	}
