@@ -50,7 +50,8 @@ var toolClasses = map[string]string{
 }
 
 // toolCalls are calls of the tools, one after the other on one cluster, and what they have to print. BROKERS and DIR
-// stand for the brokers' addresses and a folder for files, and OFFSET for the start of an open transaction.
+// stand for the brokers' addresses and a folder for files, OFFSET for the start of an open transaction, and KEYS for
+// the result of offsetsTopicKeys.
 var toolCalls = []struct{ call, stdin, want string }{
 	{"kafka-topics --bootstrap-server BROKERS --create --topic orders --partitions 3 --replication-factor 3", "",
 		"Created topic orders"},
@@ -64,10 +65,10 @@ var toolCalls = []struct{ call, stdin, want string }{
 	{"kafka-console-consumer --bootstrap-server BROKERS --topic orders --from-beginning --max-messages 3 --timeout-ms " +
 		"30000 --group new --command-property group.protocol=consumer", "", "Processed a total of 3 messages"},
 	{"kafka-console-consumer --bootstrap-server BROKERS --topic __consumer_offsets --from-beginning --timeout-ms 30000 " +
-		"--max-messages 6 --formatter org.apache.kafka.tools.consumer.OffsetsMessageFormatter", "",
+		"--max-messages KEYS --formatter org.apache.kafka.tools.consumer.OffsetsMessageFormatter", "",
 		`"topic":"orders","partition":\d}},"value":{"version":3,"data":{"offset":\d`},
 	{"kafka-console-consumer --bootstrap-server BROKERS --topic __consumer_offsets --from-beginning --timeout-ms 30000 " +
-		"--max-messages 10 --formatter org.apache.kafka.tools.consumer.GroupMetadataMessageFormatter", "",
+		"--max-messages KEYS --formatter org.apache.kafka.tools.consumer.GroupMetadataMessageFormatter", "",
 		`"value":{"version":3,"data":{"protocolType":"consumer"`},
 	{"kafka-topics --bootstrap-server BROKERS --describe", "", `Topic: __consumer_offsets\s+TopicId`},
 	{"kafka-producer-perf-test --topic orders --num-records 2000 --record-size 100 --throughput -1 " +
@@ -205,6 +206,9 @@ func TestTools(t *testing.T) {
 			}
 		}
 		call := works.Replace(strings.Replace(tc.call, "OFFSET", strconv.FormatInt(first.Offset, 10), 1))
+		if strings.Contains(call, "KEYS") {
+			call = strings.Replace(call, "KEYS", strconv.Itoa(c.offsetsTopicKeys(t)), 1)
+		}
 		var out string
 		var err error
 		if strings.HasPrefix(call, "kafka-replica-verification") {
@@ -227,6 +231,25 @@ func TestTools(t *testing.T) {
 		}
 		noteCall(tc.call, map[bool]string{true: "refused", false: "FAILED"}[ok])
 	}
+}
+
+// offsetsTopicKeys returns how many records a new console consumer must find in __consumer_offsets: one for each group,
+// including its own, and one for each committed offset. The number varies, because a Java consumer that closes commits
+// only the partitions whose positions it has learned by then.
+func (c *cluster) offsetsTopicKeys(t *testing.T) int {
+	groups, err := c.adm.ListGroups(testContext(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	keys := len(groups) + 1
+	for group := range groups {
+		offsets, err := c.adm.FetchOffsets(testContext(t), group)
+		if err != nil {
+			t.Fatal(err)
+		}
+		keys += len(offsets.Sorted())
+	}
+	return keys
 }
 
 func noteCall(call, result string) {
