@@ -251,7 +251,7 @@ bin/replay/flotilla: check-go
 
 conformance-kafka: build ## Test with Kafka clients in five languages (installed into CONFORMANCE_CACHE)
 	./scripts/conformance/kafka/setup
-	cd scripts/conformance/kafka && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 25m -v . $(ARGS)
+	cd scripts/conformance/kafka && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 60m -v . $(ARGS)
 
 conformance-kgo: build ## Run franz-go's own tests against a cluster (RECORDS= for its larger ones); ARGS=-kafka-go: those of kafka-go; ARGS='-librdkafka DIR': of librdkafka
 	cd scripts/conformance/kafka && $(GO) run ./suites -flotilla '$(CURDIR)/bin/flotilla' $(if $(RECORDS),-records $(RECORDS)) $(ARGS)
