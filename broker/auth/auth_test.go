@@ -307,11 +307,12 @@ func TestFailuresAreBounded(t *testing.T) {
 
 // Whatever a stranger sends, the login fails and nothing panics.
 func FuzzLogin(f *testing.F) {
-	_, a := withUsers(f)
+	u, _ := withUsers(f)
 	f.Add(0, []byte("\x00ada\x00wrong"), []byte(""))
 	f.Add(1, []byte("n,,n=ada,r=nonce"), []byte("c=biws,r=nonce,p=AAAA"))
 	f.Add(2, []byte("p=tls-unique,,n=bob,r=nonce"), []byte("c=,r=,p="))
 	f.Fuzz(func(t *testing.T, m int, first, second []byte) {
+		a := New(u.lookup) // a shared one would delay each input for the failures of earlier inputs
 		mechanisms := a.Mechanisms()
 		l, err := a.Begin(mechanisms[max(0, m)%len(mechanisms)], t.Name())
 		if err != nil {
