@@ -31,6 +31,7 @@ type Deliveries struct {
 type Delivery struct {
 	of          *Deliveries
 	asked, held int64
+	encodes     bool     // see BeginEncoded
 	share       *Budget  // nil until ChargeTo or Enter
 	conn        net.Conn // of an HTTP request, whose user may be unknown until Enter
 }
@@ -47,6 +48,30 @@ func (ds *Deliveries) Begin(ctx context.Context, maxBytes int) (context.Context,
 	d := &Delivery{of: ds, asked: max(int64(maxBytes), receiveBytes)}
 	d.conn, _ = ctx.Value(connKey{}).(net.Conn)
 	return memlimit.WithGate(ctx, d), d
+}
+
+// BeginEncoded is Begin for a response that can be much larger than the stored messages, because it has them
+// decompressed or as text. A receive that finds messages keeps its whole reservation until Resize.
+func (ds *Deliveries) BeginEncoded(ctx context.Context, maxBytes int) (context.Context, *Delivery) {
+	ctx, d := ds.Begin(ctx, maxBytes)
+	if d != nil {
+		d.encodes = true
+	}
+	return ctx, d
+}
+
+// Resize makes a receive that holds memory count for so many bytes. It never waits, because they are in memory already.
+// It may be called on nil.
+func (d *Delivery) Resize(bytes int64) {
+	if d == nil || d.held == 0 {
+		return
+	}
+	if more := bytes - d.held; more > 0 {
+		d.share.Overdraw(more)
+	} else {
+		d.share.Release(-more)
+	}
+	d.held = bytes
 }
 
 // ChargeTo makes the receive count for a user's share, so that others pass the user's stalled readers. It is called
@@ -79,10 +104,10 @@ func (d *Delivery) Leave(bytes int64) {
 	if bytes > 0 {
 		d.of.recent.Store(max(bytes, d.of.recent.Load()/16*15)) // a lost update only delays the estimate
 	}
-	if unused := d.held - bytes; unused > 0 {
-		d.share.Release(unused)
-		d.held = bytes
+	if d.encodes && bytes > 0 {
+		bytes = max(bytes, d.held)
 	}
+	d.Resize(bytes)
 }
 
 // Sending disconnects a client that is slow to read its messages while others wait.

@@ -34,3 +34,24 @@ func TestOthersPassAUsersStalledReaders(t *testing.T) {
 		})
 	}
 }
+
+func TestADeliveryCountsForItsEncodedSize(t *testing.T) {
+	ds := &Deliveries{budget: NewBudget(2 << 20)}
+	expect := func(when string, want int64) {
+		t.Helper()
+		if used := ds.budget.used.Load(); used != want {
+			t.Errorf("%s, %d bytes are counted, want %d", when, used, want)
+		}
+	}
+	ctx, d := ds.BeginEncoded(t.Context(), 0)
+	d.Enter(ctx, 0)
+	d.Leave(0)
+	expect("after an attempt without messages", 0)
+	d.Enter(ctx, 0)
+	d.Leave(100)
+	expect("while a compressed batch is decoded", receiveBytes)
+	d.Resize(3 << 20)
+	expect("while the response is sent", 3<<20)
+	d.Close()
+	expect("at the end", 0)
+}

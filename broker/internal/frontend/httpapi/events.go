@@ -58,7 +58,7 @@ func (s *stream) step(ctx context.Context, wait time.Duration) error {
 			return s.send(s.appendPosition(nil))
 		}
 	}
-	ctx, memory := s.server.front.Deliveries.Begin(ctx, readBytes)
+	ctx, memory := s.server.front.Deliveries.BeginEncoded(ctx, readBytes)
 	defer memory.Close()
 	results, err := s.fetch(ctx, wait)
 	if err != nil && (s.begun || !anywhere.Transient(err)) {
@@ -79,10 +79,12 @@ func (s *stream) step(ctx context.Context, wait time.Duration) error {
 	err = s.each(results, func(partition int32, r *record.Record) (err error) {
 		b = append(s.cursor.appendTo(append(b, "id: "...)), "\ndata: {"...)
 		if b = append(s.shown.appendRecord(b, partition, r), "}\n\n"...); len(b) >= flushBytes {
+			memory.Resize(int64(max(readBytes, len(r.Value)) + cap(b))) // the batch stays in memory meanwhile
 			b, err = b[:0], s.send(b)
 		}
 		return err
 	})
+	memory.Resize(int64(cap(b)))
 	return cmp.Or(err, s.send(b))
 }
 

@@ -12,7 +12,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/keys"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
-	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -34,53 +33,54 @@ func (q *request) keyRef() keys.Ref {
 // entityTag is the ETag of a key with this last offset.
 func entityTag(last record.Offset) string { return fmt.Sprintf(`"%d"`, last) }
 
-// readKey holds the memory of a page while respond sends it.
-func (q *request) readKey(req keys.ReadRequest, respond func(keys.Page, encoding) error) error {
+// readKey holds the memory of a page until it is sent. encode returns the body, or nil if there is none.
+func (q *request) readKey(req keys.ReadRequest, encode func(keys.Page, encoding) ([]byte, error)) error {
 	shown := q.encoding()
 	if q.queryErr != nil {
 		return q.queryErr
 	}
 	ctx, cancel := q.waiting()
 	defer cancel()
-	ctx, memory := q.server.front.Deliveries.Begin(ctx, keys.PageBytes)
+	ctx, memory := q.server.front.Deliveries.BeginEncoded(ctx, keys.PageBytes)
 	defer memory.Close()
 	page, err := keys.Read(ctx, q.broker, req)
 	if err != nil {
 		return err
 	}
-	defer memory.Sending(server.ConnOf(q.Request))()
-	return respond(page, shown)
+	body, err := encode(page, shown)
+	if body != nil {
+		q.deliver(memory, body)
+	}
+	return err
 }
 
 func (q *request) latestOfKey() error {
-	return q.readKey(keys.ReadRequest{Ref: q.keyRef()}, func(page keys.Page, shown encoding) error {
+	return q.readKey(keys.ReadRequest{Ref: q.keyRef()}, func(page keys.Page, shown encoding) ([]byte, error) {
 		if len(page.Records) == 0 {
 			p := refuse(http.StatusNotFound, "the key has no record")
 			p.code = "KEY_NOT_FOUND"
-			return p
+			return nil, p
 		}
 		r := &page.Records[0]
 		q.w.Header().Set("ETag", entityTag(r.Offset))
 		if known := q.headerList("If-None-Match"); known == "*" || strings.Contains(known, entityTag(r.Offset)) {
 			q.w.WriteHeader(http.StatusNotModified)
-			return nil
+			return nil, nil
 		}
-		q.respond(http.StatusOK, jsonType, append(shown.appendRecord([]byte{'{'}, page.Partition, r), "}\n"...))
-		return nil
+		return append(shown.appendRecord([]byte{'{'}, page.Partition, r), "}\n"...), nil
 	})
 }
 
 func (q *request) historyOfKey() error {
 	req := keys.ReadRequest{Ref: q.keyRef(), History: true, From: record.Offset(q.number("offset", 0, 0, math.MaxInt64)),
 		MaxRecords: int(q.number("max", pollRecords, 1, keys.RecordsMax))}
-	return q.readKey(req, func(page keys.Page, shown encoding) error {
+	return q.readKey(req, func(page keys.Page, shown encoding) ([]byte, error) {
 		b := []byte(`{"records":[`)
 		for i := range page.Records {
 			b = append(shown.appendRecord(append(comma(b), '{'), page.Partition, &page.Records[i]), '}')
 		}
-		q.respond(http.StatusOK, jsonType, fmt.Appendf(b, `],"next_offset":%d,"more":%t,"pending":%t,"start_offset":%d}`+"\n",
-			page.Next, page.More, page.Pending, page.LogStart))
-		return nil
+		return fmt.Appendf(b, `],"next_offset":%d,"more":%t,"pending":%t,"start_offset":%d}`+"\n",
+			page.Next, page.More, page.Pending, page.LogStart), nil
 	})
 }
 

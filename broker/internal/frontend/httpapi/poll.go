@@ -1,9 +1,6 @@
 package httpapi
 
 import (
-	"net/http"
-
-	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -18,7 +15,7 @@ func (q *request) poll() error {
 	}
 	ctx, cancel := q.waiting()
 	defer cancel()
-	ctx, memory := q.server.front.Deliveries.Begin(ctx, readBytes)
+	ctx, memory := q.server.front.Deliveries.BeginEncoded(ctx, readBytes)
 	defer memory.Close()
 	results, err := r.fetch(ctx, wait)
 	if err != nil && q.server.front.Stopping.Err() == nil { // a broker that stops still returns the cursor
@@ -34,7 +31,6 @@ func (q *request) poll() error {
 	if err != nil {
 		return err
 	}
-	defer memory.Sending(server.ConnOf(q.Request))()
-	q.respond(http.StatusOK, jsonType, append(r.cursor.appendTo(append(b, `],"cursor":"`...)), "\"}\n"...))
+	q.deliver(memory, append(r.cursor.appendTo(append(b, `],"cursor":"`...)), "\"}\n"...))
 	return nil
 }

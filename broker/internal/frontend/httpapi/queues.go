@@ -105,7 +105,7 @@ func (q *request) receiveMessages() error {
 	}
 	ctx, cancel := q.waiting()
 	defer cancel()
-	ctx, memory := q.server.front.Deliveries.Begin(ctx, 0)
+	ctx, memory := q.server.front.Deliveries.BeginEncoded(ctx, 0)
 	defer memory.Close()
 	messages, err := q.broker.ReceiveMessages(ctx, req)
 	if err != nil {
@@ -116,8 +116,11 @@ func (q *request) receiveMessages() error {
 		b = fmt.Appendf(comma(b), `{"token":"%x","deliveries":%d,"locked_until":%d,`, m.Token, m.Count, m.Until.UnixMilli())
 		b = append(shown.appendRecord(b, m.Partition, &m.Record), '}')
 	}
-	defer memory.Sending(server.ConnOf(q.Request))()
-	if !q.respond(http.StatusOK, jsonType, append(b, "]}\n"...)) {
+	for i := range messages {
+		messages[i].Record = record.Record{} // returning a message takes only its token
+	}
+	sent := q.deliver(memory, append(b, "]}\n"...))
+	if !sent {
 		api.ReturnMessages(q.ctx, q.broker, req.QueueRef, messages)
 	}
 	return nil

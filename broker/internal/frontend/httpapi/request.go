@@ -125,6 +125,13 @@ func (q *request) respond(status int, contentType string, body []byte) bool {
 	return q.send(body) == nil
 }
 
+// deliver is respond for messages. It charges their JSON to memory until the client has read it.
+func (q *request) deliver(memory *server.Delivery, body []byte) bool {
+	memory.Resize(int64(cap(body)))
+	defer memory.Sending(server.ConnOf(q.Request))()
+	return q.respond(http.StatusOK, jsonType, body)
+}
+
 // send writes and flushes a part of the response.
 func (q *request) send(b []byte) error {
 	defer q.in.EvictIfSlow(int64(len(b)))()

@@ -3,6 +3,7 @@ package kinesis
 import (
 	"cmp"
 	"context"
+	"net/http"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -141,7 +142,7 @@ func (c *call) getRecords(ctx context.Context, req *getRecordsRequest) error {
 
 // sendPage answers GetRecords. With ifComplete, it sends nothing if the limit in bytes has cut the page short.
 func (c *call) sendPage(ctx context.Context, t token, want streams.ReadRequest, ifComplete bool) (sent bool, _ error) {
-	ctx, memory := c.front.Deliveries.Begin(ctx, want.MaxBytes)
+	ctx, memory := c.front.Deliveries.BeginEncoded(ctx, want.MaxBytes)
 	defer memory.Close()
 	s, got, err := c.read(ctx, &t, want)
 	if err != nil || ifComplete && got.Behind && len(got.Records) < want.MaxRecords {
@@ -151,8 +152,14 @@ func (c *call) sendPage(ctx context.Context, t token, want streams.ReadRequest, 
 	if !got.Ended {
 		result["NextShardIterator"] = t.encode(c.now())
 	}
+	body, err := c.encoding.marshal(result)
+	if err != nil {
+		return false, err
+	}
+	memory.Resize(int64(cap(body)))
 	defer memory.Sending(server.ConnOf(c.r))()
-	return true, c.ok(result)
+	c.respond(http.StatusOK, c.encoding.contentType, body)
+	return true, nil
 }
 
 type outputRecord struct {

@@ -32,6 +32,7 @@ type subscription struct {
 	stream       *streams.Stream
 	iterator     token
 	begun, ended bool
+	memory       *server.Delivery // of the event that is being sent
 }
 
 // subscribeToShard ends the response normally at a retriable error. Clients then renew the subscription from their last
@@ -71,7 +72,7 @@ func (s *subscription) step(ctx context.Context, wait time.Duration) (err error)
 			return s.sendRecords(object{"Records": []outputRecord{}, "MillisBehindLatest": pause.Milliseconds()})
 		}
 	}
-	ctx, memory := s.front.Deliveries.Begin(ctx, s.eventBytes())
+	ctx, memory := s.front.Deliveries.BeginEncoded(ctx, s.eventBytes())
 	defer memory.Close()
 	stream, got, err := s.read(ctx, &s.iterator,
 		streams.ReadRequest{MaxRecords: readRecordsMax, MaxBytes: s.eventBytes(), MaxWait: wait})
@@ -88,6 +89,7 @@ func (s *subscription) step(ctx context.Context, wait time.Duration) (err error)
 			return err
 		}
 	}
+	s.memory = memory
 	return s.sendRecords(s.recordsOf(stream, s.iterator.Shard, got))
 }
 
@@ -103,6 +105,7 @@ func (s *subscription) send(messageType, name string, body any) (err error) {
 	if m.Payload, err = s.encoding.marshal(body); err != nil {
 		return err
 	}
+	s.memory.Resize(2 * int64(len(m.Payload))) // the encoder makes a copy
 	m.Headers.Set(":message-type", eventstream.StringValue(messageType))
 	m.Headers.Set(":"+messageType+"-type", eventstream.StringValue(name))
 	m.Headers.Set(":content-type", eventstream.StringValue(s.encoding.contentType))

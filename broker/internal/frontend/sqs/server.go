@@ -90,7 +90,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) { s.respond(w, r,
 // respond answers a request. If refusal is not nil, that is the answer.
 func (s *Server) respond(w http.ResponseWriter, r *http.Request, refusal error) {
 	id := newID().String()
-	ctx, delivery := s.front.Deliveries.Begin(r.Context(), 0)
+	ctx, delivery := s.front.Deliveries.BeginEncoded(r.Context(), 0)
 	if delivery != nil {
 		defer delivery.Close()
 		r = r.WithContext(ctx)
@@ -116,6 +116,7 @@ func (s *Server) respond(w http.ResponseWriter, r *http.Request, refusal error) 
 	w.Header().Set("Content-Type", contentType)
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(status)
+	delivery.Resize(int64(cap(body)))
 	defer delivery.Sending(server.ConnOf(r))()
 	_, _ = w.Write(body) // fails if the client has left
 }

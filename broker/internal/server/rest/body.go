@@ -13,8 +13,11 @@ const copies = 3
 
 // Reserve adds the memory for n bytes of JSON to the request. A request never holds more than its whole share.
 func (q *Request) Reserve(ctx context.Context, n int64) error {
-	held := q.Memory.Held()
-	return q.Memory.Reserve(ctx, q.Memory.Budget.Clamp(held+copies*n)-held, server.HoldMax)
+	held, timeout := q.Memory.Held(), server.StallTimeout
+	if held > 0 {
+		timeout = server.HoldMax // requests could wait for one another
+	}
+	return q.Memory.Reserve(ctx, q.Memory.Budget.Clamp(held+copies*n)-held, timeout)
 }
 
 // ReadBody reserves memory for a body of at most limit bytes, and reads it. A body without a Content-Length is charged
