@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/broker/route"
@@ -191,11 +192,17 @@ func (q *Queues) BrowseMessages(ctx context.Context, req api.BrowseRequest) ([]a
 	if err := q.requireSubscription(ctx, req.QueueRef); err != nil {
 		return nil, err
 	}
+	gate := memlimit.GateOf(ctx)
+	entered := gate.Enter(ctx, 0)
+	if !entered {
+		return nil, api.Errorf(api.CodeThrottled, "the broker has no memory for the response: try again shortly")
+	}
+	var out []api.Delivery
+	defer func() { gate.Leave(deliveredBytes(out)) }()
 	replies, err := q.askAll(ctx, adminRequest{Op: opBrowse, Browse: req})
 	if err != nil {
 		return nil, err
 	}
-	var out []api.Delivery
 	for _, r := range replies {
 		out = append(out, r.Messages...)
 	}

@@ -16,7 +16,9 @@ func newCodec(next encoding.CodecV2) encoding.CodecV2 { return codec{next} }
 // Marshal implements encoding.CodecV2.
 func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	if m, ok := v.(*fetchMessage); ok {
-		return m.marshal()
+		encoded, err := m.marshal()
+		m.resp = nil // gRPC keeps m while it waits for the client, and decoded records are larger than their encoding
+		return encoded, err
 	}
 	if resp, ok := v.(*pb.SettleMessagesResponse); ok && allDone(resp) {
 		return marshalDone(len(resp.Outcomes)), nil

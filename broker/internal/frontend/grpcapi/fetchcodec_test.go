@@ -25,6 +25,7 @@ func TestFetchMessage(t *testing.T) {
 		batches:  [][][]byte{{small, large, small, small, large}, nil, nil, {large}},
 		releases: make([]func(), 4),
 	}
+	want := m.resp
 	data, err := newCodec(nil).Marshal(m)
 	if err != nil {
 		t.Fatal(err)
@@ -33,10 +34,10 @@ func TestFetchMessage(t *testing.T) {
 	if err := proto.Unmarshal(data.Materialize(), got); err != nil {
 		t.Fatal(err)
 	}
-	for i, d := range m.resp.Partitions {
+	for i, d := range want.Partitions {
 		d.Batches = joinBatches(m.batches[i])
 	}
-	if !proto.Equal(got, m.resp) {
+	if !proto.Equal(got, want) {
 		t.Errorf("got %v", got)
 	}
 	if n := uncopied(data, large); n != 3 {

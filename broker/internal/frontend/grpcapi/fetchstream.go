@@ -255,7 +255,7 @@ func (f *fetchStream) fetchOnce(ctx context.Context, req api.FetchRequest, curso
 		}
 		return err
 	}
-	held, again, err := f.svc.holdResults(ctx, results, release)
+	held, again, err := f.svc.holdResults(ctx, results, f.session.decode, release)
 	if err != nil || again {
 		return err // nil if there was no room for the data: then it is fetched again
 	}
@@ -268,7 +268,7 @@ func (f *fetchStream) fetchOnce(ctx context.Context, req api.FetchRequest, curso
 	}
 	f.sent = time.Now()
 	if f.session.decode {
-		held.Grow(int64(proto.Size(m.resp)))
+		held.Resize(int64(proto.Size(m.resp)))
 	}
 	// A client that does not read must not keep others from reading. After sendPatience its message no longer counts
 	// against the budget, though it is still in memory.

@@ -5,46 +5,28 @@ import (
 	"math"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/keys"
-	"github.com/flotilla-log/flotilla/broker/internal/server/grpcdoor"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-type keysService struct {
-	pb.UnimplementedKeysServer
-	unsent *grpcdoor.Unsent
-}
+type keysService struct{ pb.UnimplementedKeysServer }
 
 func (s *keysService) ReadKey(ctx context.Context, req *pb.ReadKeyRequest) (*pb.ReadKeyResponse, error) {
-	for {
-		page, err := keys.Read(ctx, brokerOf(ctx), keys.ReadRequest{
-			Ref:     keys.Ref{Topic: req.Topic, Key: req.Key, Partition: req.Partition, LeaderOnly: req.LeaderOnly},
-			History: req.FromOffset != nil, From: record.Offset(req.GetFromOffset()), MaxRecords: int(req.MaxRecords),
-		})
-		if err != nil {
-			return nil, toStatus(err)
-		}
-		resp := &pb.ReadKeyResponse{Partition: page.Partition, NextOffset: int64(page.Next), More: page.More,
-			Pending: page.Pending, LogStartOffset: int64(page.LogStart)}
-		if len(page.Records) == 0 {
-			return resp, nil
-		}
-		for _, r := range page.Records {
-			resp.Records = append(resp.Records, toRecord(r))
-		}
-		size := int64(proto.Size(resp))
-		if held := s.unsent.Take(ctx, size); held != nil {
-			s.unsent.Send(resp, held)
-			return resp, nil
-		}
-		if err := s.unsent.Await(ctx, size); err != nil { // the page is dropped, so that waiting takes no memory
-			return nil, toStatus(err)
-		}
+	page, err := keys.Read(ctx, brokerOf(ctx), keys.ReadRequest{
+		Ref:     keys.Ref{Topic: req.Topic, Key: req.Key, Partition: req.Partition, LeaderOnly: req.LeaderOnly},
+		History: req.FromOffset != nil, From: record.Offset(req.GetFromOffset()), MaxRecords: int(req.MaxRecords),
+	})
+	if err != nil {
+		return nil, toStatus(err)
 	}
+	resp := &pb.ReadKeyResponse{Partition: page.Partition, NextOffset: int64(page.Next), More: page.More,
+		Pending: page.Pending, LogStartOffset: int64(page.LogStart)}
+	for _, r := range page.Records {
+		resp.Records = append(resp.Records, toRecord(r))
+	}
+	return resp, nil
 }
 
 func (s *keysService) AppendKey(ctx context.Context, req *pb.AppendKeyRequest) (*pb.AppendKeyResponse, error) {

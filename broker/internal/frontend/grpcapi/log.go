@@ -81,13 +81,17 @@ func isolation(committed bool) record.Isolation {
 }
 
 // holdResults counts the data of results in unsent until it is sent. If there is no room, holdResults gives back the
-// data and the budget, waits for room, and tells the caller to fetch again.
+// data and the budget, waits for room, and tells the caller to fetch again. Batches that will be decoded may be
+// compressed, so they count as a full message until the caller knows their size.
 func (s *logService) holdResults(
-	ctx context.Context, results []api.FetchResult, release func(),
+	ctx context.Context, results []api.FetchResult, decode bool, release func(),
 ) (_ *grpcdoor.Holding, again bool, _ error) {
 	n := bytesOf(results)
 	if n == 0 {
 		return nil, false, nil
+	}
+	if decode {
+		n = max(n, int64(min(s.opts.MaxFetchBytes, 2*streamMessageBytes)))
 	}
 	if h := s.unsent.Take(ctx, n); h != nil {
 		return h, false, nil
@@ -204,7 +208,7 @@ func (s *logService) Read(ctx context.Context, req *pb.ReadRequest) (*pb.ReadRes
 		if results, release, err = s.fetch(ctx, fetch); err == nil {
 			release = sync.OnceFunc(release)
 			defer release()
-			held, again, err = s.holdResults(ctx, results, release)
+			held, again, err = s.holdResults(ctx, results, req.GetDecode(), release)
 		}
 		if err != nil {
 			return nil, toStatus(s.orStopping(err))
@@ -229,7 +233,7 @@ func (s *logService) Read(ctx context.Context, req *pb.ReadRequest) (*pb.ReadRes
 	resp := &pb.ReadResponse{Data: d}
 	if held != nil {
 		if dec != nil {
-			held.Grow(int64(proto.Size(resp)))
+			held.Resize(int64(proto.Size(resp)))
 		}
 		s.unsent.Send(resp, held)
 	}

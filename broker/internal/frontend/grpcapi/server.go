@@ -124,7 +124,7 @@ func newServer(front *server.Server, opts Options) *Server {
 		fetches: semaphore.NewWeighted(opts.FetchInflightBytes),
 		unsent:  s.unsent, recovery: g.Recovery, limited: front.Limited(), batching: front.Batching,
 	})
-	pb.RegisterKeysServer(g, &keysService{unsent: s.unsent})
+	pb.RegisterKeysServer(g, &keysService{})
 	pb.RegisterGroupsServer(g, &groupsService{})
 	pb.RegisterTransactionsServer(g, &transactionsService{})
 	queues := &queuesService{stopping: front.Stopping, unsent: s.unsent}

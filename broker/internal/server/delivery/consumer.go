@@ -105,5 +105,7 @@ func (c Consumer[R]) receive(
 	}
 	api.ReturnMessages(ctx, c.Broker, req.QueueRef, messages)
 	reading.Close()
-	return response, nil, true, c.Memory.Await(ctx, encoded)
+	messages = nil // a named result would stay in memory during the wait
+	err = c.Memory.Await(ctx, encoded)
+	return response, messages, true, err
 }

@@ -65,7 +65,7 @@ func (s *restServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, r, err)
 		return
 	}
-	held.Grow(int64(len(body)))
+	held.Resize(int64(cap(body)))
 	writeJSON(w, http.StatusOK, body)
 }
 

@@ -38,7 +38,7 @@ func readBody(r *http.Request, limit int, memory *server.Account) (_ []byte, err
 	if err != nil {
 		return nil, err
 	}
-	defer arrived()
+	defer func() { arrived() }()
 	var from io.Reader = r.Body
 	switch encoding := strings.ToLower(r.Header.Get("Content-Encoding")); encoding {
 	case "", "identity":
@@ -54,6 +54,8 @@ func readBody(r *http.Request, limit int, memory *server.Account) (_ []byte, err
 			if err := memory.Reserve(r.Context(), int64(room-len(body)), server.HoldMax); err != nil {
 				return nil, err
 			}
+			arrived()
+			arrived = memory.Budget.Evict(server.ConnOf(r), server.TransferTime(int64(room)))
 			body = append(make([]byte, 0, room), body...)
 		}
 		var n int

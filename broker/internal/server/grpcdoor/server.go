@@ -13,7 +13,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
@@ -66,12 +65,11 @@ func Handle(front *server.Server, cfg Config, opts ...grpc.ServerOption) *Server
 		cfg.MaxUnsentBytes, cfg.StallTimeout = front.Plan.Responses, server.TransferTime(front.Plan.Fetch)
 		opts = append(opts, grpc.StaticStreamWindowSize(int32(front.Plan.StreamWindow)), grpc.StaticConnWindowSize(4<<20))
 	}
-	s.Unsent = NewUnsent(cmp.Or(cfg.MaxUnsentBytes, 512<<20), cmp.Or(cfg.StallTimeout, server.StallTimeout),
-		front.Logger)
+	s.Unsent = newUnsent(front.NewPool("responses", cmp.Or(cfg.MaxUnsentBytes, 512<<20)),
+		cmp.Or(cfg.StallTimeout, server.StallTimeout))
 	s.Unsent.watch(front.Conns)
 	s.Unsent.deliveries = front.Deliveries
 	s.Recovery = Recovery{Panics: front.Panics, Task: front.Name, Unsent: s.Unsent}
-	front.Pools = append(front.Pools, func() pool.Usage { return s.Unsent.usage(front.Name + "_responses") })
 	codec := Codec(s.Unsent)
 	if cfg.Codec != nil {
 		codec = cfg.Codec(codec)
@@ -141,6 +139,9 @@ func (s *Server) run(
 			return nil, s.cfg.Status(err)
 		}
 		defer memory.Release(size)
+	}
+	if onlyReads(method) {
+		handle = s.Unsent.counting(handle)
 	}
 	if usage == api.UsesFetch {
 		return s.door.Waiting(ctx, session, req, handle)

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/peer"
 
-	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/server/preauth"
 )
@@ -22,30 +22,52 @@ import (
 // A client that has not taken its data for stallAfter while others wait loses its connection. gRPC does not let go of
 // the responses for a connection that has ended: drop releases them.
 type Unsent struct {
-	limit      int64
+	budget     *server.Budget
 	stallAfter time.Duration
-	logger     hclog.Logger
 	deliveries *server.Deliveries
 	conns      atomic.Pointer[server.Conns]
 	counted    sync.Map // response that gRPC has not encoded yet -> *Holding
+	turns      sync.Map // callKey -> *Holding that Await has reserved for the call's next Take
 
-	mu   sync.Mutex
+	mu   sync.Mutex // is taken before the mutex of budget
 	used int64
 	held map[*Holding]struct{}
-	room chan struct{} // closed and replaced when something was let go; nil while nobody waits
+}
+
+// turnTime is how long room stays reserved for a call that has waited for it. The call may find nothing to send.
+const turnTime = time.Second
+
+// callKey identifies a call. A REST call has only its connection.
+type callKey struct {
+	remote net.Addr
+	stream grpc.ServerTransportStream
+}
+
+func callOf(ctx context.Context) callKey {
+	return callKey{remoteOf(ctx), grpc.ServerTransportStreamFromContext(ctx)}
 }
 
 // Holding is the data of one response.
 type Holding struct {
 	u      *Unsent
+	share  *server.Budget
 	bytes  int64
 	remote net.Addr // who is to take it
-	since  time.Time
+	// stopEviction is nil until the response is ready. It is a pointer so that Holding stays comparable.
+	stopEviction *func()
 }
 
 // NewUnsent makes an Unsent for so many bytes.
 func NewUnsent(limit int64, stallAfter time.Duration, logger hclog.Logger) *Unsent {
-	return &Unsent{limit: limit, stallAfter: stallAfter, logger: logger, held: map[*Holding]struct{}{}}
+	budget := server.NewBudget(max(limit, 1))
+	if logger != nil {
+		budget.Watch("responses", logger)
+	}
+	return newUnsent(budget, stallAfter)
+}
+
+func newUnsent(budget *server.Budget, stallAfter time.Duration) *Unsent {
+	return &Unsent{budget: budget, stallAfter: stallAfter, held: map[*Holding]struct{}{}}
 }
 
 // Listen returns the listener to serve, which has at most so many connections at a time. It is called once.
@@ -53,12 +75,6 @@ func (u *Unsent) Listen(l net.Listener, connections int) net.Listener {
 	conns := server.NewConns(connections, &preauth.Limiter{MaxBytes: preauth.BytesPerBroker})
 	u.watch(conns)
 	return conns.Listener(l)
-}
-
-func (u *Unsent) usage(name string) pool.Usage {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return pool.Usage{Name: name, Used: u.used, Limit: u.limit}
 }
 
 func (u *Unsent) watch(conns *server.Conns) {
@@ -130,18 +146,70 @@ func (r returned) Put(*[]byte)     { r.h.Release() }
 // Take counts bytes for the client of a call, or returns nil if there is no room for them. If nothing else is counted,
 // there is room for a response of any size. Nothing is counted for a connection that has ended meanwhile.
 func (u *Unsent) Take(ctx context.Context, bytes int64) *Holding {
-	remote := remoteOf(ctx)
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if !u.fits(bytes) {
+	h := u.useTurn(ctx, bytes)
+	if h == nil {
+		share := ShareOf(ctx, u.budget)
+		taken := share.TryAcquire(share.Clamp(bytes))
+		if !taken {
+			return nil
+		}
+		h = u.hold(ctx, share, share.Clamp(bytes))
+	}
+	h.ready(bytes)
+	return h
+}
+
+// useTurn returns the room that Await has kept for a call, or nil. The second read may have found more data than the
+// first, so the room serves for up to twice its size.
+func (u *Unsent) useTurn(ctx context.Context, bytes int64) *Holding {
+	turn, waited := u.turns.LoadAndDelete(callOf(ctx))
+	if !waited {
 		return nil
 	}
-	h := &Holding{u: u, bytes: bytes, remote: remote, since: time.Now()}
-	if u.conn(remote) != nil {
-		u.used += bytes
-		u.held[h] = struct{}{}
+	h := turn.(*Holding)
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if h.share.Clamp(bytes) > 2*h.bytes {
+		u.letGo(h)
+		return nil
 	}
 	return h
+}
+
+// hold records bytes that were taken from a share.
+func (u *Unsent) hold(ctx context.Context, share *server.Budget, bytes int64) *Holding {
+	h := &Holding{u: u, share: share, bytes: bytes, remote: remoteOf(ctx)}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.used += bytes
+	u.held[h] = struct{}{}
+	if u.conn(h.remote) == nil {
+		u.letGo(h)
+	}
+	return h
+}
+
+// ready gives a Holding the size of its response, and starts the time in which the client must read that.
+func (h *Holding) ready(bytes int64) {
+	h.u.mu.Lock()
+	defer h.u.mu.Unlock()
+	_, counted := h.u.held[h]
+	if conn := h.u.conn(h.remote); counted && conn != nil {
+		h.resize(bytes)
+		h.stopEviction = new(h.share.Evict(conn, h.u.stallAfter))
+	}
+}
+
+// resize changes a Holding that is counted. Held: mu.
+func (h *Holding) resize(bytes int64) {
+	more := bytes - h.bytes
+	h.bytes = bytes
+	h.u.used += more
+	if more > 0 {
+		h.share.Overdraw(more)
+	} else if more < 0 {
+		h.share.Release(-more)
+	}
 }
 
 // drop releases what is held for a connection that has ended. The caller makes sure that conn returns nil for it by
@@ -161,16 +229,12 @@ func (u *Unsent) letGo(h *Holding) {
 	if _, ok := u.held[h]; !ok {
 		return
 	}
-	u.used -= h.bytes
 	delete(u.held, h)
-	if u.room != nil {
-		close(u.room)
-		u.room = nil
+	if h.stopEviction != nil {
+		(*h.stopEviction)()
 	}
+	h.resize(0)
 }
-
-// fits says whether there is room. Held: mu.
-func (u *Unsent) fits(bytes int64) bool { return u.used == 0 || u.used+bytes <= u.limit }
 
 // Grow counts more bytes for a response, whose data became larger when it was decoded. It never waits, even if the
 // limit is exceeded.
@@ -181,8 +245,19 @@ func (h *Holding) Grow(bytes int64) {
 	h.u.mu.Lock()
 	defer h.u.mu.Unlock()
 	if _, ok := h.u.held[h]; ok {
-		h.bytes += bytes
-		h.u.used += bytes
+		h.resize(h.bytes + bytes)
+	}
+}
+
+// Resize is Grow with the new size, which may also be smaller.
+func (h *Holding) Resize(bytes int64) {
+	if h == nil {
+		return
+	}
+	h.u.mu.Lock()
+	defer h.u.mu.Unlock()
+	if _, ok := h.u.held[h]; ok {
+		h.resize(bytes)
 	}
 }
 
@@ -196,55 +271,24 @@ func (h *Holding) Release() {
 	h.u.letGo(h)
 }
 
-// Await waits until there is room for bytes. Others may have taken the room when it returns. The error is ctx's.
+// Await waits until there is room for bytes, and keeps it for the call's next Take, if that follows within a second.
+// So only as many waiting calls read their data again as can send it. The error is ctx's.
 func (u *Unsent) Await(ctx context.Context, bytes int64) error {
-	check := time.NewTicker(max(u.stallAfter/8, time.Millisecond))
-	defer check.Stop()
-	for {
-		room := u.wait(bytes)
-		if room == nil {
-			return nil
+	share := ShareOf(ctx, u.budget)
+	bytes = share.Clamp(bytes)
+	if err := share.Acquire(ctx, bytes); err != nil {
+		return err
+	}
+	call, h := callOf(ctx), u.hold(ctx, share, bytes)
+	earlier, unused := u.turns.Swap(call, h)
+	if unused {
+		earlier.(*Holding).Release()
+	}
+	time.AfterFunc(turnTime, func() {
+		unused := u.turns.CompareAndDelete(call, h)
+		if unused {
+			h.Release()
 		}
-		select {
-		case <-room:
-		case <-check.C:
-			u.hangUpStalled()
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-}
-
-// wait returns nil if there is room, or a channel that closes when it is worth looking again.
-func (u *Unsent) wait(bytes int64) <-chan struct{} {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if u.fits(bytes) {
-		return nil
-	}
-	if u.room == nil {
-		u.room = make(chan struct{})
-	}
-	return u.room
-}
-
-// hangUpStalled closes the connections of clients that have not taken their data for stallAfter.
-func (u *Unsent) hangUpStalled() {
-	for remote := range u.stalled() {
-		u.logger.Warn("closing the connection of a client that is not reading responses while memory is short",
-			"client", remote.String())
-		u.hangUp(remote)
-	}
-}
-
-func (u *Unsent) stalled() map[net.Addr]bool {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	stalled := map[net.Addr]bool{}
-	for h := range u.held {
-		if time.Since(h.since) > u.stallAfter {
-			stalled[h.remote] = true
-		}
-	}
-	return stalled
+	})
+	return nil
 }
