@@ -80,9 +80,10 @@ type desk struct {
 	head head // of the messages that nobody has had
 
 	// Only the desk's goroutine uses these.
-	shelf shelf            // messages that nobody has had
-	lanes map[uint8]*shelf // the same, of one priority each
-	old   finder           // messages that were given out before
+	shelf     shelf            // messages that nobody has had
+	lanes     map[uint8]*shelf // the same, of one priority each
+	old       finder           // messages that were given out before
+	keptBytes int64            // what those three count for in the MemoryPool
 	// crowded says that the last Take had room for open messages only. In the next one those that keep failing go last.
 	crowded  bool
 	rotation rotation // of a fair queue
@@ -244,7 +245,7 @@ func (d *desk) closeIfIdle() (closed bool) {
 	}
 	d.open = false
 	d.closeStock()
-	d.shelf, d.old, d.lanes = shelf{}, finder{}, nil
+	d.dropRecords()
 	return true
 }
 
@@ -261,6 +262,7 @@ func (d *desk) serve(customers []*customer) {
 		shares := make([][]Message, len(customers))
 		searched, err := d.give(customers, shares)
 		d.chargeCaches()
+		d.limitRecords()
 		for i, c := range customers {
 			if err == nil && len(shares[i]) == 0 && searched < c.end && time.Since(c.came) < searchMax {
 				rest = append(rest, c)

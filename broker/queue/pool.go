@@ -35,6 +35,7 @@ type MemoryPool struct {
 	claim   *pool.Claim
 	warning *pool.Warning
 	used    atomic.Int64
+	kept    atomic.Int64                        // bytes of records that desks keep between receives: see keptrecords.go
 	peers   atomic.Pointer[map[string]Pressure] // see SetPeerPressures
 
 	mu      sync.Mutex // not taken to charge an account or to read its Pressure

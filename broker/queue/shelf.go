@@ -19,6 +19,7 @@ const (
 type finder struct {
 	from, to record.Offset // what was read
 	batch    record.Finder
+	bytes    int    // of the batch as it is stored, or of the largest record that was found in it
 	visible  bool   // the batch has records for readers, and is not a marker or part of an aborted transaction
 	release  func() // gives back what was read; may be nil
 }
@@ -58,6 +59,7 @@ func (f *finder) find(ctx context.Context, log Records, offset record.Offset) (r
 			return r, false, err
 		}
 		if len(batches) > 0 {
+			f.bytes = len(batches[0])
 			if err = f.batch.Open(batches[0], batchBytesMax); err != nil {
 				return r, false, err
 			}
@@ -67,7 +69,9 @@ func (f *finder) find(ctx context.Context, log Records, offset record.Offset) (r
 	if !f.visible {
 		return r, false, nil
 	}
-	return f.batch.Find(offset)
+	r, ok, err = f.batch.Find(offset)
+	f.bytes = max(f.bytes, sizeOf(&r))
+	return r, ok, err
 }
 
 // close frees what was read. Records that were found stay valid.
@@ -82,6 +86,7 @@ func (f *finder) close() {
 type shelf struct {
 	from, to record.Offset // what was read
 	records  []record.Record
+	bytes    int // 0 until memory has measured the records
 }
 
 // walk calls visit with all records from an offset on, until visit returns false or there are no more. It returns where
