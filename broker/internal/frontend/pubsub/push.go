@@ -22,6 +22,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/listing"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // The notes of push subscriptions. Whoever sets the first one has brokers open connections, so AlterGroup asks for
@@ -93,7 +95,11 @@ type pusher struct {
 	logger hclog.Logger
 	panics *panics.Reporter
 	memory *server.Budget // of the messages that are under way
-	spare  *server.Budget // counts messages: it has room for one that does not fit into memory
+	spare  *server.Budget // for one message of each subscription, if memory is full
+	// deliveries bounds the messages that are being read, and socketBytes the buffer of a connection. Both are zero
+	// without a memory limit.
+	deliveries  *server.Deliveries
+	socketBytes int
 	// waiting is the memory of the subscriptions that have a goroutine. The others are polled: see pushpoll.go.
 	waiting *server.Budget
 	polled  polled
@@ -101,12 +107,14 @@ type pusher struct {
 }
 
 func newPusher(b api.Broker, logger hclog.Logger) *pusher {
-	return &pusher{broker: b, logger: logger, spare: server.NewBudget(1), client: http.Client{
+	p := &pusher{broker: b, logger: logger, spare: server.NewBudget(1)}
+	p.client = http.Client{
 		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: pushesMax,
-			IdleConnTimeout: time.Minute, TLSHandshakeTimeout: 10 * time.Second},
+			IdleConnTimeout: time.Minute, TLSHandshakeTimeout: 10 * time.Second, DialContext: p.dial, ForceAttemptHTTP2: true},
 		// Another place is not what the subscription names, so the message counts as not taken.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}}
+	}
+	return p
 }
 
 // running is a subscription that is served, or paused.
@@ -183,14 +191,31 @@ type pushed struct {
 	wait time.Duration // before the next messages are taken
 
 	polledAt time.Time // only the poller uses it
+
+	// These belong to the goroutine that receives.
+	lacking int64           // the memory that the next message needs, if it has not fitted
+	turn    *server.Account // spare memory for that message, or nil
+	ended   chan struct{}   // signals the end of a push; nil while the subscription is polled
 }
 
 // run takes messages and pushes them. With an order it takes them one by one: the next one with the same key comes only
 // when the one before it is settled.
 func (s *pushed) run(ctx context.Context) {
+	s.ended = make(chan struct{}, 1)
 	for ctx.Err() == nil {
-		server.Pause(ctx, s.backoff())
-		if _, err := s.pushNext(ctx, pushWait); err != nil {
+		wait := pushWait
+		s.awaitRoom(ctx)
+		if s.turn != nil {
+			wait = 0 // others wait for the memory
+		} else {
+			server.Pause(ctx, s.backoff())
+		}
+		_, err := s.pushNext(ctx, wait)
+		if s.turn != nil {
+			s.turn.Close()
+			s.turn = nil
+		}
+		if err != nil {
 			server.Pause(ctx, time.Second)
 		}
 	}
@@ -208,24 +233,29 @@ func (s *pushed) pushNext(ctx context.Context, wait time.Duration) (int, error) 
 	if most == 0 {
 		return 0, ctx.Err()
 	}
+	gated, reading := s.deliveries.Begin(ctx, pullBytes)
+	reading.ChargeTo(s.tenantUser())
 	var got []api.Delivery
 	err := s.panics.Call(panics.PubSub, "push", func() (err error) {
-		got, err = s.receive(ctx, most, wait)
+		got, err = s.receive(gated, most, wait)
 		return err
 	})
 	admitted := s.admit(ctx, got, len(s.slots) == most)
+	reading.Close()
 	for range most - len(admitted) {
 		<-s.slots
 	}
+	ended := s.ended
 	for _, push := range admitted {
 		s.all.Go(func() {
+			defer wake.Up(ended)
 			defer func() { <-s.slots }()
 			defer push.release()
 			// After a panic the lock expires, and the message is delivered again.
-			_ = s.panics.Run(panics.PubSub, "push", func() { s.deliver(ctx, push.Delivery) })
+			_ = s.panics.Run(panics.PubSub, "push", func() { s.push(ctx, push) })
 		})
 	}
-	if len(admitted) < len(got) {
+	if len(admitted) < len(got) && ended == nil {
 		server.Pause(ctx, pushPauseMin)
 	}
 	return len(admitted), err
@@ -308,6 +338,7 @@ func (s *pushed) post(ctx context.Context, d *api.Delivery) (taken bool, err err
 	if err != nil {
 		return false, err
 	}
+	d.Record = record.Record{} // the request has all that is needed of it
 	resp, err := s.client.Do(req)
 	if err != nil {
 		return false, err
@@ -360,6 +391,7 @@ func (s *pushed) request(ctx context.Context, d *api.Delivery) (*http.Request, e
 	if err != nil {
 		return nil, err
 	}
+	req = dropBodyWhenWritten(req, body)
 	req.Header.Set("Content-Type", "application/json")
 	if raw != rawMetadata {
 		return req, nil

@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
@@ -71,7 +70,7 @@ func (p *pusher) start(ctx context.Context, j job) {
 
 // tryRun gives the subscription a goroutine, unless its tenant's share is used up.
 func (j job) tryRun() bool {
-	share := j.waiting.ShareOf(api.Principal{Name: tenancy.Of(j.Subscription).Qualify("push subscriptions")})
+	share := j.waiting.ShareOf(j.tenantUser())
 	if share.Reserve(j.ctx, waitingBytes, 0) != nil {
 		return false
 	}

@@ -43,6 +43,7 @@ type Options struct {
 type Server struct {
 	opts       Options
 	front      *server.Server
+	pushSpare  *server.Budget
 	pushMemory *server.Budget
 	pushWaits  *server.Budget
 }
@@ -71,6 +72,7 @@ func newServer(front *server.Server, opts Options) *Server {
 		unsent: g.Unsent, now: opts.Now, believed: opts.Believed, recovery: g.Recovery})
 	return &Server{opts: opts, front: front,
 		pushMemory: front.NewPool("pushes", cmp.Or(front.Plan.Responses, pushMemoryDefault)),
+		pushSpare:  front.NewPool("spare_pushes", cmp.Or(front.Plan.Responses, pushMemoryDefault/8)),
 		pushWaits:  front.NewStatePool("push_subscriptions", cmp.Or(front.Plan.Limit/16, waitingDefault))}
 }
 
@@ -80,6 +82,7 @@ func (s *Server) push() {
 	if s.opts.Broker != nil && s.front.Gate.Wait(s.front.Stopping) {
 		p := newPusher(s.opts.Broker, s.front.Logger)
 		p.panics, p.memory, p.waiting = s.front.Panics, s.pushMemory, s.pushWaits
+		p.spare, p.deliveries, p.socketBytes = s.pushSpare, s.front.Deliveries, int(s.front.Plan.SocketBuffer)
 		p.run(s.front.Stopping)
 	}
 }
