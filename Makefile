@@ -175,7 +175,7 @@ proto-check: check-go ## Check that the generated gRPC code is up to date
 	@GO='$(GO)' BUF='$(BUF)' ./scripts/verify/proto-check
 
 ##@ Inject faults
-.PHONY: sim chaos soak fuzz fuzz-kafka test-overload
+.PHONY: sim chaos soak fuzz fuzz-kafka test-overload test-stall test-stall-short
 
 sim: check-go ## Simulate whole clusters under random faults on a virtual clock; SIM_TIME=5m, SEED= or SIM=name repeats one, RUNS= times, SIM=sick or links has lasting faults, STALLS=1 injects goroutine stalls
 	$(GO) test $(if $(STALLS),-overlay "$$($(GO) run ./scripts/verify/stalls bin/stalls)") -count=1 -timeout 0 -v ./broker/brokertest/sim -run '^TestSchedules$$' -sim.time $(SIM_TIME) -sim.runs $(RUNS) $(if $(SEED),-sim.seed $(SEED)) $(if $(SIM),-sim.scenario $(SIM)) $(ARGS)
@@ -196,6 +196,12 @@ fuzz-kafka: check-go ## Fuzz the Kafka listener for FUZZ_TIME under the race det
 
 test-overload: build ## Overload all listeners of three brokers in cgroups of 512 MiB; needs root
 	$(GO) run ./scripts/bench/memory/overload -flotilla bin/flotilla $(ARGS)
+
+test-stall: build ## Stall hundreds of clients on every path of a message, and on all at once; ARGS='-run Path/kafka'
+	$(GO) -C scripts/chaos/stall test -vet=off -count=1 -timeout 2h -v -parallel 2 -flotilla '$(CURDIR)/bin/flotilla' $(ARGS)
+
+test-stall-short: ## Check that every listener has a path, and the memory of a few paths
+	@$(MAKE) --no-print-directory test-stall ARGS="-clients 100 -timed=false -run 'Listener|Path/grpc/(browse|receive)/read-large|Path/http/records-compressed/large|Path/kafka/fetch/send-large'"
 
 ##@ Test with third-party clients
 .PHONY: conformance conformance-short conformance-kafka conformance-kgo conformance-amqp conformance-jms
@@ -372,10 +378,10 @@ test-kubernetes: build ## Test the Helm chart under load in a private Kubernetes
 	./scripts/verify/kubernetes/isolate bin/kubernetes bin/kubernetes/kubernetes $(ARGS)
 
 ##@ Run every night
-NIGHTLY := race sim chaos fuzz conformance examples upgrade
+NIGHTLY := race sim chaos fuzz conformance examples upgrade stall
 .PHONY: nightly $(NIGHTLY:%=nightly-%)
 
-nightly: ## Run nightly-race, -sim, -chaos, -fuzz, -conformance, -examples and -upgrade, and list their results; takes hours
+nightly: ## Run nightly-race, -sim, -chaos, -fuzz, -conformance, -examples, -upgrade and -stall, and list their results; takes hours
 	@GO='$(GO)' ./scripts/verify/nightly $(NIGHTLY)
 
 $(NIGHTLY:%=nightly-%): nightly-%:

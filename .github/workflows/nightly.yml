@@ -29,6 +29,7 @@ jobs:
           - { part: conformance, minutes: 150, packages: kcat mosquitto-clients, clients: true }
           - { part: examples, minutes: 45, packages: iproute2 kcat mosquitto-clients, clients: true }
           - { part: upgrade, minutes: 60 }
+          - { part: stall, minutes: 120 }
     env:
       PART: ${{ matrix.part }}
     steps:

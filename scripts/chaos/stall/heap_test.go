@@ -17,20 +17,24 @@ import (
 type heapSample struct {
 	// live includes the stacks of goroutines, because the pools count them too.
 	live, pooled int64
-	profile      string
+	sizes        map[string]float64 // of the heap, by the call stack that has allocated it
 }
 
 func (s heapSample) unaccounted() int64 { return s.live - s.pooled }
 
 func byUnaccounted(a, b heapSample) int { return cmp.Compare(a.unaccounted(), b.unaccounted()) }
 
-// sampleHeap returns the lower of two samples. It takes two collections to empty a sync.Pool, and garbage that arises
-// during a collection survives it.
+// sampleHeap returns the lower of two samples. It takes two collections to empty a sync.Pool.
 func (c *cluster) sampleHeap(broker int) heapSample {
 	return slices.MinFunc([]heapSample{c.collect(broker), c.collect(broker)}, byUnaccounted)
 }
 
-var liveMemory = regexp.MustCompile(`# (?:HeapAlloc|Stack) = (\d+)`)
+// withExactHeap makes a broker stop during its collections. Otherwise the garbage that arises meanwhile counts as live.
+func withExactHeap(_ int, argv []string) []string {
+	return append([]string{"env", "GODEBUG=gcstoptheworld=1"}, argv...)
+}
+
+var profileTotals = regexp.MustCompile(`(?s)# HeapAlloc = (\d+).*# Stack = (\d+)`)
 
 func (c *cluster) collect(broker int) heapSample {
 	const gauge = "flotilla_memory_pool_used_bytes"
@@ -38,14 +42,18 @@ func (c *cluster) collect(broker int) heapSample {
 	must(c.t, c.Profile(c.t.Context(), broker, "heap?gc=1&debug=1", file))
 	text, err := os.ReadFile(file)
 	must(c.t, err)
-	s := heapSample{pooled: int64(max(before, c.metric(broker, gauge))), profile: string(text)}
-	for _, m := range liveMemory.FindAllStringSubmatch(s.profile, -1) {
-		n, _ := strconv.ParseInt(m[1], 10, 64) // it has only digits
-		s.live += n
+	s := heapSample{pooled: int64(max(before, c.metric(broker, gauge))), sizes: sizesByStack(string(text))}
+	totals := profileTotals.FindStringSubmatch(string(text))
+	if totals == nil || len(s.sizes) == 0 {
+		c.t.Fatalf("the heap profile has an unknown format: %.200s", text)
 	}
-	if s.live == 0 {
-		c.t.Fatalf("the heap profile has no totals: %.200s", text)
+	allocated, _ := strconv.ParseInt(totals[1], 10, 64) // both have only digits
+	stacks, _ := strconv.ParseInt(totals[2], 10, 64)
+	var estimate int64
+	for _, size := range s.sizes {
+		estimate += int64(size)
 	}
+	s.live = stacks + min(estimate, allocated) // the second is exact, but includes the garbage since the collection
 	return s
 }
 
@@ -54,11 +62,10 @@ var (
 	profileFrame  = regexp.MustCompile(`([^/\t]+)\+0x`)
 )
 
-// top lists the call stacks that have allocated most of the live heap.
-func (s heapSample) top() string {
-	const samplingBytes, depth, lines = 512 << 10, 6, 8
+func sizesByStack(profile string) map[string]float64 {
+	const samplingBytes, depth = 512 << 10, 6
 	sizes := map[string]float64{}
-	for _, m := range profileRecord.FindAllStringSubmatch(s.profile, -1) {
+	for _, m := range profileRecord.FindAllStringSubmatch(profile, -1) {
 		objects, _ := strconv.ParseFloat(m[1], 64)
 		bytes, _ := strconv.ParseFloat(m[2], 64)
 		var stack []string
@@ -68,6 +75,13 @@ func (s heapSample) top() string {
 		sampled := 1 - math.Exp(-bytes/objects/samplingBytes) // the probability for an object of this size
 		sizes[strings.Join(stack, " < ")] += bytes / sampled
 	}
+	return sizes
+}
+
+// top lists the call stacks that have allocated most of the live heap.
+func (s heapSample) top() string {
+	const lines = 8
+	sizes := s.sizes
 	stacks := slices.SortedFunc(maps.Keys(sizes), func(a, b string) int { return cmp.Compare(sizes[b], sizes[a]) })
 	var text strings.Builder
 	for _, stack := range stacks[:min(lines, len(stacks))] {

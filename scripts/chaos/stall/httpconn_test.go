@@ -52,7 +52,7 @@ func (c *httpConn) write(r httpRequest) {
 		r.header = "Content-Type: application/json"
 	}
 	head := fmt.Appendf(nil, "%s HTTP/1.1\r\nHost: 127.0.0.1\r\n%s\r\n", r.line, r.header)
-	if strings.Contains(r.header, "chunked") {
+	if r.header == httpChunked {
 		head, body = fmt.Appendf(head, "\r\n%x\r\n", len(body)), append(body, "\r\n0\r\n\r\n"...)
 	} else {
 		head = fmt.Appendf(head, "Content-Length: %d\r\n\r\n", len(body))
@@ -97,6 +97,18 @@ func (c *httpConn) call(r httpRequest, result any) error {
 	c.write(r)
 	c.err = c.read(result)
 	return c.err
+}
+
+// httpSend sends a request on a new connection. A chunked body takes its memory in steps, and the broker refuses a step
+// after a second so that bodies cannot wait for one another. A healthy client then sends it again.
+func httpSend(a *actor, listener string, r httpRequest) error {
+	for {
+		err := httpDial(a, listener).call(r, nil)
+		throttled := err != nil && strings.HasPrefix(err.Error(), "429 ")
+		if !throttled || a.stalls || r.header != httpChunked {
+			return err
+		}
+	}
 }
 
 // poll asks for messages until an error. next makes each request, when result has the previous response. A stalled

@@ -21,7 +21,7 @@ const httpChunked = "Content-Type: application/json\r\nTransfer-Encoding: chunke
 func httpProduce(header string) func(context.Context, *actor, [][]byte) error {
 	return func(_ context.Context, a *actor, bodies [][]byte) error {
 		records := jsonList(bodies, func(body []byte) jsonObject { return jsonObject{"value": string(body)} })
-		return httpDial(a, "http").call(httpRequest{"POST /v1/topics/" + a.destination + "/records", records, header}, nil)
+		return httpSend(a, "http", httpRequest{"POST /v1/topics/" + a.destination + "/records", records, header})
 	}
 }
 

@@ -7,7 +7,8 @@ import (
 
 // managementPaths are those of the console, RabbitMQ's management API, and the registry, whose messages are schemas.
 var managementPaths = []path{
-	{listener: "metrics", name: "console-records", receive: consolePage("/records?from=oldest&topic="), largeCount: 3},
+	{listener: "metrics", name: "console-records", receive: consolePage("/records?from=oldest&topic="),
+		largeBytes: 300_000},
 	{listener: "metrics", name: "console-record", receive: consoleRecord, largeCount: 1, tinyCount: 1},
 	{listener: "metrics", name: "console-queue", create: createQueue, receive: consolePage("/queue?name="),
 		largeBytes: 300_000},

@@ -52,7 +52,7 @@ func pubsubPublishREST(header string) func(context.Context, *actor, [][]byte) er
 	return func(_ context.Context, a *actor, bodies [][]byte) error {
 		messages := jsonList(bodies, func(body []byte) jsonObject { return jsonObject{"data": body} })
 		line := "POST /v1/" + pubsubTopics + a.destination + ":publish"
-		return httpDial(a, "pubsub").call(httpRequest{line, jsonObject{"messages": messages}, header}, nil)
+		return httpSend(a, "pubsub", httpRequest{line, jsonObject{"messages": messages}, header})
 	}
 }
 

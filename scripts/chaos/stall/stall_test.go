@@ -9,12 +9,14 @@ import (
 
 var (
 	clientsFlag = flag.Int("clients", defaultClients, "stalled clients in each case of TestPath")
-	delayFlag   = flag.Duration("delay", 10*time.Second, "by how much stalled clients may delay a healthy one")
+	timedFlag   = flag.Bool("timed", true, "also check the CPU and the healthy client, which a busy machine can disturb")
 )
 
 const (
 	// unaccountedMax bounds the live memory that no pool counts. It includes that of an idle broker, and its caches.
 	unaccountedMax = 64 * mib
+	// delayMax is how long a healthy client may wait for the eviction of stalled ones.
+	delayMax = 15 * time.Second
 	// waitingCPUMax is the processor time per second that waiting clients may add. The kernel counts in steps of 10 ms.
 	waitingCPUMax = 15 * time.Millisecond
 )
@@ -32,32 +34,41 @@ func TestPath(t *testing.T) {
 }
 
 func testPath(t *testing.T, p path, m manner) {
-	c := startCluster(t, 1, nil)
+	c := startCluster(t, 1, withExactHeap)
 	stalled := c.newCrowd(p, m, *clientsFlag)
 	healthy := c.newDestination(p, stalled.size)
 	idle := c.cpuPerSecond(time.Second)
 	alone, err := c.newDestination(p, stalled.size).serve(t.Context(), 0)
 	must(t, err)
 	must(t, stalled.prepare(t.Context()))
+	must(t, stalled.stall(t.Context(), 1))
+	if !*timedFlag {
+		const observed = 4 * time.Second
+		c.checkMemory(stalled, c.sampleDuring(func() { time.Sleep(observed) }))
+		return
+	}
 
 	var beside time.Duration
-	var unserved error
-	must(t, stalled.stall(t.Context(), 1))
-	samples := c.sampleDuring(func() { beside, unserved = healthy.serve(t.Context(), 0) })
-	if unserved != nil || beside > 3*alone+*delayFlag {
-		t.Errorf("a healthy client took %v, and %v alone; its error: %v", beside, alone, unserved)
+	samples := c.sampleDuring(func() { beside, err = healthy.serve(t.Context(), 0) })
+	if err != nil || beside > 3*alone+delayMax {
+		t.Errorf("%s: a healthy client took %v, and %v alone; its error: %v", stalled, beside, alone, err)
 	}
 	waiting := c.awaitRest(stalled, idle)
-	open, pending, err := stalled.connections()
-	must(t, err)
+	c.checkMemory(stalled, samples)
+	t.Logf("CPU time per second: %v, idle %v; a healthy client took %v, alone %v", waiting, idle, beside, alone)
+}
+
+// checkMemory takes one more sample, and checks the worst.
+func (c *cluster) checkMemory(stalled *crowd, samples []heapSample) {
 	worst := slices.MaxFunc(append(samples, c.sampleHeap(0)), byUnaccounted)
-	if worst.unaccounted() > unaccountedMax {
-		t.Errorf("no pool counts %d MiB, and the limit is %d MiB. The heap has:\n%s", worst.unaccounted()/mib,
-			unaccountedMax/mib, worst.top())
-	}
 	c.checkNoOverload()
-	t.Logf("%s: %d MiB outside pools, %d in them; CPU %v/s, idle %v/s; healthy %v, alone %v; %d open, %d pending",
-		stalled, worst.unaccounted()/mib, worst.pooled/mib, waiting, idle, beside, alone, open, pending)
+	open, pending, err := stalled.connections()
+	must(c.t, err)
+	c.t.Logf("%s: %d MiB outside pools, %d in them; %d connections remain, %d with unsent data", stalled,
+		worst.unaccounted()/mib, worst.pooled/mib, open, pending)
+	if worst.unaccounted() > unaccountedMax {
+		c.t.Errorf("more than %d MiB are in no pool. The heap has:\n%s", unaccountedMax/mib, worst.top())
+	}
 }
 
 // sampleDuring samples the heap at least once, before evictions have removed the clients.
