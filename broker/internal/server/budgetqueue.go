@@ -40,10 +40,13 @@ func (b *Budget) give(n int64) {
 	b.admit()
 }
 
-// admit serves the waiters in order, as far as there is room.
+// admit serves the waiters as far as there is room: in order, or the newest first during a run of evictions.
 func (b *Budget) admit() {
 	for b.waiters.Len() > 0 {
 		first := b.waiters.Front()
+		if b.evictions.active() { // most of those that have waited longer have probably stalled too
+			first = b.waiters.Back()
+		}
 		w := first.Value.(*waiter)
 		if !b.fits(w.bytes) {
 			return
@@ -86,10 +89,7 @@ func (b *Budget) enqueue(n int64) *list.Element {
 	}
 	place := b.waiters.PushBack(&waiter{n, make(chan struct{})})
 	s.queued[b] = struct{}{}
-	if b.evictions.halvings() > 0 { // most of those that wait have probably stalled too
-		b.waiters.MoveToFront(place)
-		b.admit()
-	}
+	b.admit()
 	s.startChecks()
 	return place
 }

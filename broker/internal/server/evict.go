@@ -3,23 +3,24 @@ package server
 import (
 	"container/list"
 	"io"
+	"net"
 	"time"
 )
 
 // A pool has room for few large messages. If each of hundreds of stalled clients kept its place for the whole
-// TransferTime, the clients behind them would wait for minutes. So a run of evictions shortens that time for the same
-// user, and lets new requests pass the waiting ones. The oldest transfer always has the whole time. If it succeeds, the
-// clients were slow and not stalled, and the run ends.
+// TransferTime, the clients behind them would wait for minutes. So during a run of evictions, a transfer of the same
+// user may stand still for only a part of that time, and the newest request is served first. The oldest transfer always
+// has the whole time. If it succeeds, the clients were slow and not stalled, and the run ends.
 const (
 	// evictStep is the interval of the checks. The time of a transfer is counted in steps, which stretch when the broker
 	// itself is short of processor time.
 	evictStep = 100 * time.Millisecond
 	// Every evictionsPerHalving evictions of a run halve the time, up to halvingsMax times.
-	evictionsPerHalving, halvingsMax = 4, 4
+	evictionsPerHalving, halvingsMax = 4, 3
 	// runGap is the time without an eviction that ends a run.
-	runGap = 5 * time.Second
+	runGap = 8 * time.Second
 	// slowTransfer is the duration from which a transfer that succeeds ends a run.
-	slowTransfer = 3 * evictStep
+	slowTransfer = time.Second
 )
 
 // transfer is a wait for a client that holds a part of a Budget.
@@ -29,6 +30,25 @@ type transfer struct {
 	began        time.Time
 	allowed, age time.Duration // age is valid only during the checks
 	evicted      bool
+	// moved counts the connection's bytes, and movedAt is the age at which that count last changed.
+	moved   uint64
+	movedAt time.Duration
+}
+
+// noteProgress looks whether the client has sent or read anything since the last call.
+func (t *transfer) noteProgress() {
+	nc, _ := t.conn.(net.Conn)
+	if c := ownConn(nc); c != nil {
+		if moved := bytesMoved(socketOf(c)); moved != t.moved {
+			t.moved, t.movedAt = moved, t.age
+		}
+	}
+}
+
+// succeeded is for a transfer that has ended. Its connection may have been closed because of another transfer.
+func (t *transfer) succeeded() bool {
+	c, ours := t.conn.(*Conn)
+	return !t.evicted && !(ours && c.closed.Load())
 }
 
 // evictionRun counts the recent evictions from one share.
@@ -37,8 +57,10 @@ type evictionRun struct {
 	last  time.Time
 }
 
+func (r *evictionRun) active() bool { return r.count > 0 && time.Since(r.last) <= runGap }
+
 func (r *evictionRun) halvings() int {
-	if r.count < evictionsPerHalving || time.Since(r.last) > runGap {
+	if !r.active() {
 		return 0
 	}
 	return min(r.count/evictionsPerHalving, halvingsMax)
@@ -64,7 +86,7 @@ func (b *Budget) Evict(conn io.Closer, after time.Duration) (stop func()) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.transfers.Remove(place)
-		if !t.evicted && t.age >= slowTransfer {
+		if t.succeeded() && t.age >= slowTransfer {
 			b.evictions = evictionRun{}
 		}
 	}
@@ -110,8 +132,9 @@ func (s *budgetShares) ageTransfers() (overdue []*list.Element) {
 		t := place.Value.(*transfer)
 		t.age = min(t.age+evictStep, time.Since(t.began))
 		allowed := t.allowed
-		if hasOlder[t.share] {
-			allowed >>= t.share.evictions.halvings()
+		if halvings := t.share.evictions.halvings(); halvings > 0 && hasOlder[t.share] {
+			t.noteProgress()
+			allowed = min(allowed, t.movedAt+allowed>>halvings)
 		}
 		hasOlder[t.share] = true
 		if t.age >= max(allowed, evictStep) && t.share.wanted() {

@@ -36,11 +36,26 @@ func TestAClientPassesHundredsOfStalledOnes(t *testing.T) {
 		if !transferFor(t, b, 10*time.Millisecond) || time.Since(began) > time.Second {
 			t.Errorf("the client was evicted, or waited for %s", time.Since(began))
 		}
-		time.Sleep(10 * time.Second)
+		time.Sleep(14 * time.Second)
 		b.shares.mu.Lock()
 		defer b.shares.mu.Unlock()
 		if b.waiters.Len() > 0 || b.shares.checking {
 			t.Errorf("%d clients still wait; a timer runs: %t", b.waiters.Len(), b.shares.checking)
+		}
+	})
+}
+
+func TestAClientThatCameBeforeTheFirstEvictionPassesToo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewBudget(8)
+		for range 300 {
+			go transferFor(t, b, time.Hour)
+		}
+		synctest.Wait()
+		began := time.Now()
+		served := transferFor(t, b, 10*time.Millisecond)
+		if !served || time.Since(began) > 4*time.Second {
+			t.Errorf("the client was evicted, or waited for %s", time.Since(began))
 		}
 	})
 }

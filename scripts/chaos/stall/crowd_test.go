@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // defaultClients is the size of a crowd for which a path gives its numbers of messages.
@@ -33,6 +34,7 @@ type crowd struct {
 	manner  manner
 	clients int
 
+	began   time.Time
 	points  []*stallPoint
 	sockets sync.Map
 	ended   atomic.Int64
@@ -73,6 +75,7 @@ func (c *crowd) prepare(ctx context.Context) error {
 // stall starts the clients, spread over the first brokers, and returns when it has proof that they have stalled. They
 // end with ctx.
 func (c *crowd) stall(ctx context.Context, brokers int) error {
+	c.began = time.Now()
 	bodies := newBodies(c.perSend(), c.size)
 	for i := range c.clients {
 		c.start(ctx, i%brokers, bodies)

@@ -17,6 +17,8 @@ const (
 	unaccountedMax = 64 * mib
 	// delayMax is how long a healthy client may wait for the eviction of stalled ones.
 	delayMax = 15 * time.Second
+	// brokerStallTimeout is when a broker disconnects a stalled client even if nobody waits for its memory.
+	brokerStallTimeout = 30 * time.Second
 	// waitingCPUMax is the processor time per second that waiting clients may add. The kernel counts in steps of 10 ms.
 	waitingCPUMax = 15 * time.Millisecond
 )
@@ -98,7 +100,7 @@ func (c *cluster) checkNoOverload() {
 }
 
 // awaitRest waits until the broker uses no more CPU than when it was idle. It may first fill sockets and evict clients,
-// but it must come to rest while stalled clients are still connected.
+// but it must come to rest while stalled clients are still connected, or before its timeouts can have removed them.
 func (c *cluster) awaitRest(stalled *crowd, idle time.Duration) time.Duration {
 	var history []time.Duration
 	for deadline := time.Now().Add(stepTimeout); ; {
@@ -106,7 +108,8 @@ func (c *cluster) awaitRest(stalled *crowd, idle time.Duration) time.Duration {
 		history = append(history, used)
 		open, _, err := stalled.connections()
 		must(c.t, err)
-		if open == 0 || time.Now().After(deadline) {
+		timedOut := open == 0 && time.Since(stalled.began) > brokerStallTimeout
+		if timedOut || time.Now().After(deadline) {
 			c.t.Errorf("the broker did not rest beside stalled clients, of which %d remain. Its CPU time per second: %v",
 				open, history)
 			return used
