@@ -29,6 +29,7 @@ type cluster struct {
 	binary      string
 	enduring    bool           // this is the endurance run
 	net         *netns.Network // nil unless this is the run with sick brokers
+	cgroups     cgroups        // empty unless this is the noisy run
 	round       atomic.Int64   // of that run: the number of the fault
 	procs       *procs.Cluster
 	remote      *procs.Cluster // the other end of the mirrors; nil without that workload
@@ -50,7 +51,7 @@ type cluster struct {
 	addrs       map[string][]string // of each broker, by the NAME in --NAME-addr
 	undisturbed atomic.Bool         // no client error is expected
 
-	// firstViolation fails the endurance run at its end, so that the measurements are completed.
+	// firstViolation fails the endurance or noisy run at its end, so that the measurements are completed.
 	firstViolation atomic.Pointer[error]
 
 	ports    ports.Lease
@@ -74,6 +75,9 @@ func newCluster(o options, fail func(error)) (_ *cluster, err error) {
 	}
 	if c.ports, err = ports.Reserve(14 * brokersMax); err != nil {
 		return nil, err
+	}
+	if limited {
+		c.cgroups = newCgroups(o.cgroup)
 	}
 	listeners := c.ports.Addrs
 	var hosts func(int) procs.Addresses
@@ -144,7 +148,7 @@ func newCluster(o options, fail func(error)) (_ *cluster, err error) {
 				argv = append(argv, "--"+name+"-addr", addrs[i])
 			}
 			if limited {
-				argv = append(argv, fmt.Sprint("--memory-limit=", noisyMemoryLimit))
+				argv = c.cgroups.wrap(i, append(argv, fmt.Sprint("--memory-limit=", noisyMemoryLimit)))
 			}
 			if c.enduring {
 				argv = enduranceCommand(argv)
@@ -189,7 +193,7 @@ func (c *cluster) close() (err error) {
 		c.net.Close()
 	}
 	c.ports.Release()
-	return errors.Join(err, os.RemoveAll(c.certDir), os.RemoveAll(c.objectDir))
+	return errors.Join(err, c.cgroups.remove(), os.RemoveAll(c.certDir), os.RemoveAll(c.objectDir))
 }
 
 // bootstrap starts the cluster. It shortens sessions and locks so that clients recover from a step within seconds.

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/flotilla-log/flotilla/scripts/measure"
 	"github.com/flotilla-log/flotilla/scripts/procs"
 )
 
@@ -28,6 +29,8 @@ type options struct {
 	workloads []string
 	steps     []string
 	noisy     bool
+	floods    []string
+	cgroup    string
 	endurance bool
 	sick      bool
 	faults    []string
@@ -46,6 +49,9 @@ func main() {
 	selection(&o.steps, "steps", slices.Sorted(maps.Keys(steps)))
 	flag.BoolVar(&o.noisy, "noisy", false,
 		"instead of the steps, a tenant pushes against the limits of brokers with 512 MiB; others must see no error")
+	selection(&o.floods, "floods", slices.Sorted(maps.Keys(floods)))
+	flag.StringVar(&o.cgroup, "cgroup", measure.OwnCgroup(),
+		"with -noisy, the directory in which to create the brokers' cgroups; cgroup v2 has no default")
 	flag.BoolVar(&o.endurance, "endurance", false,
 		"instead of the steps, clients come and go; the brokers' resources and latency must stay flat")
 	flag.BoolVar(&o.sick, "sick", false,
@@ -73,6 +79,9 @@ func main() {
 	if o.seed == 0 {
 		o.seed = uint64(rand.Uint32()) + 1
 	}
+	if o.time > 0 && !isSet("floods") {
+		o.floods = []string{o.floods[o.seed%uint64(len(o.floods))]}
+	}
 	procs.Main("soak", func(ctx context.Context) error { return run(ctx, o) })
 }
 
@@ -85,7 +94,7 @@ func isSet(name string) (set bool) {
 func selection(selected *[]string, name string, known []string) {
 	*selected = known
 	flag.Func(name, "comma-separated subset of "+strings.Join(known, ","), func(list string) error {
-		if name == "workloads" && list == "" { // leaves only the probes
+		if list == "" && (name == "workloads" || name == "floods") {
 			*selected = nil
 			return nil
 		}

@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"time"
@@ -26,6 +24,8 @@ const (
 	noisyUser        = appUser + "@" + noisyName
 	noisyTopic       = "noise"
 	noisyPartitions  = 16
+	// noisyRetentionBytes bounds each partition, so that a long run does not fill the disk.
+	noisyRetentionBytes = "16777216"
 )
 
 // quietWorkloads cover every protocol, and cause no errors on purpose.
@@ -39,19 +39,31 @@ type noisyTenant struct {
 	connections *counter
 }
 
-// makeNoise begins with one flood, which the seed selects. Without time for the noisy tenant, it runs all floods.
-func (s *soak) makeNoise(ctx context.Context, o options) error {
-	if o.time == 0 {
-		return s.saturate(ctx, o.seed, floods)
+// playNoisy runs the floods before the workloads, beside which the busy tenant would never be alone.
+func (s *soak) playNoisy(ctx context.Context, o options) error {
+	if len(o.floods) > 0 {
+		if err := s.saturate(ctx, o); err != nil {
+			return err
+		}
 	}
-	if err := s.saturate(ctx, o.seed, []flood{floods[o.seed%uint64(len(floods))]}); err != nil {
+	if o.time == 0 {
+		return s.finish(ctx)
+	}
+	if err := s.startWorkloads(ctx, o); err != nil {
 		return err
 	}
+	return errors.Join(s.makeNoise(ctx, o), s.finish(ctx))
+}
+
+func (s *soak) makeNoise(ctx context.Context, o options) error {
 	quiet := newWorkload(ctx, "quiet", s.cluster, o.seed)
 	s.workloads = append(s.workloads, quiet)
 	n := &noisyTenant{workload: newWorkload(ctx, noisyName, s.cluster, o.seed)}
 	defer n.cancel()
-	if err := errors.Join(n.create(ctx), quietTenant(ctx, quiet)); err != nil {
+	if err := errors.Join(n.create(ctx), quietTenant(ctx, quiet, o.time)); err != nil {
+		return err
+	}
+	if err := s.fillReplicas(ctx, o.logDir()); err != nil {
 		return err
 	}
 	s.logf("the noisy tenant begins")
@@ -74,7 +86,7 @@ func (s *soak) makeNoise(ctx context.Context, o options) error {
 		}
 	}
 	n.clientErrors.print(n.name)
-	return errors.Join(err, s.reportLimits())
+	return errors.Join(err, s.reportLimits(), s.reportMemory(ctx, o.logDir()))
 }
 
 var limitWarning = regexp.MustCompile(`a shared pool has reached a limit:.*? pool=(\S+)`)
@@ -88,41 +100,6 @@ func (s *soak) reportLimits() error {
 		}
 		s.logf("limits reached in %s: %v", name, slices.Sorted(maps.Keys(pools)))
 		return nil
-	})
-}
-
-func (s *soak) watchMemory(ctx context.Context, o options) error {
-	var peaks [replicas]int64
-	defer func() { s.logf("peak resident memory of the brokers, in MiB: %v", peaks) }()
-	for end := time.Now().Add(o.time); time.Now().Before(end); {
-		for _, i := range s.members {
-			usage, err := s.procs.Usage(i)
-			if err != nil {
-				return err
-			}
-			peaks[i] = max(peaks[i], usage.RSS>>20)
-			if usage.RSS > noisyMemoryLimit {
-				return errors.Join(fmt.Errorf("broker %d exceeds its memory limit with %d MiB", i+1, peaks[i]),
-					s.saveProfiles(ctx, i, o.logDir()))
-			}
-		}
-		if err := measure.Pause(ctx, retryPause); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// saveProfiles forces no collection, so the heap profile still shows what was in use at the last one.
-func (s *soak) saveProfiles(ctx context.Context, i int, dir string) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	web := s.metricsClient()
-	defer web.CloseIdleConnections()
-	return eventually(ctx, func(ctx context.Context) error {
-		_, err := s.savePages(ctx, web, i, filepath.Join(dir, brokerName(i)), heapPage, metricsPage, goroutinePage)
-		return err
 	})
 }
 
@@ -143,7 +120,7 @@ func (w *workload) createTenantWithTopic(ctx context.Context, topic string, part
 		return "", err
 	}
 	defer func() { _ = c.Close() }()
-	settings := map[string]string{"mqtt.filters": "#"}
+	settings := map[string]string{"mqtt.filters": "#", "retention.bytes": noisyRetentionBytes}
 	return tenant.Key, (&cluster{admin: c.Admin()}).createTopic(ctx, topic, partitions, settings)
 }
 
@@ -166,7 +143,8 @@ func (n *noisyTenant) create(ctx context.Context) error {
 	}
 	defer func() { _ = c.Close() }()
 	own, deduplicated := &cluster{admin: c.Admin()}, map[string]string{"queue": "true", "queue.dedup.ms": "43200000"}
-	return errors.Join(own.createTopic(ctx, noisyProducersTopic, noisyPartitions, nil),
+	bounded := map[string]string{"retention.bytes": noisyRetentionBytes}
+	return errors.Join(own.createTopic(ctx, noisyProducersTopic, noisyPartitions, bounded),
 		own.createTopic(ctx, noisyQueue, replicas, deduplicated), n.createStream(ctx))
 }
 

@@ -16,14 +16,13 @@ const floodTopic, floodPartitions = "flood", 12
 
 // flood writes through one protocol as fast as the brokers allow.
 type flood struct {
-	name                 string
 	connections, senders int // senders are for each connection
 	// dial returns a function that writes one message and waits for its acknowledgement.
 	dial func(w *workload, broker int) (send func(context.Context) error, err error)
 }
 
-var floods = []flood{
-	{"Kafka", 6, 64, floodKafka}, {"AMQP", 6, 64, floodAMQP}, {"MQTT", 12, 16, floodMQTT}, {"HTTP", 3, 16, floodHTTP},
+var floods = map[string]flood{
+	"kafka": {6, 64, floodKafka}, "amqp": {6, 64, floodAMQP}, "mqtt": {12, 16, floodMQTT}, "http": {3, 16, floodHTTP},
 }
 
 var floodValue = make([]byte, 200)

@@ -17,18 +17,20 @@ import (
 )
 
 // Before the noisy tenant begins, a busy tenant saturates the processors while a small one measures its latency.
-// Neither may see an error. The latencies depend on the machine, so they are only reported.
+// Neither may see an error. Latency and throughput depend on the machine, so they are only reported.
 
 const (
 	busyName, smallName = "busy", "small"
 	probeEvery          = 10 * time.Millisecond
 	// The start of a flood is reported separately, because brokers need that time to find the busy tenant's share.
 	floodStart, floodPhase = 3 * time.Second, 6 * time.Second
+	// aloneAfter is how long brokers take to notice that the small tenant has stopped.
+	aloneAfter = 6500 * time.Millisecond
 )
 
 // saturate alternates between phases without and with each flood.
-func (s *soak) saturate(ctx context.Context, seed uint64, floods []flood) error {
-	small, busy := newWorkload(ctx, smallName, s.cluster, seed), newWorkload(ctx, busyName, s.cluster, seed)
+func (s *soak) saturate(ctx context.Context, o options) error {
+	small, busy := newWorkload(ctx, smallName, s.cluster, o.seed), newWorkload(ctx, busyName, s.cluster, o.seed)
 	defer small.wg.Wait()
 	defer small.cancel()
 	defer busy.cancel()
@@ -44,29 +46,39 @@ func (s *soak) saturate(ctx context.Context, seed uint64, floods []flood) error 
 	small.p99(probe, time.Second) // connects to all brokers
 	s.undisturbed.Store(true)
 	defer s.undisturbed.Store(false)
-	for _, f := range floods {
-		if err := s.compare(small, probe, f); err != nil {
-			return fmt.Errorf("the %s flood: %w", f.name, err)
+	for _, name := range o.floods {
+		if err := s.compare(small, probe, name); err != nil {
+			return fmt.Errorf("the %s flood: %w", name, err)
 		}
 	}
 	return s.checkThrottling(small)
 }
 
-func (s *soak) compare(small *workload, probe func(context.Context) error, f flood) error {
+func (s *soak) compare(small *workload, probe func(context.Context) error, name string) error {
 	without := small.p99(probe, floodPhase)
 	busy := newWorkload(small.ctx, busyName, s.cluster, small.seed)
 	defer busy.cancel()
 	sent := busy.counter("sent")
-	if err := f.start(busy, sent); err != nil {
+	if err := floods[name].start(busy, sent); err != nil {
 		return err
 	}
 	atStart := small.p99(probe, floodStart)
-	before := sent.Load()
-	with := small.p99(probe, floodPhase)
-	rate := float64(sent.Load()-before) / floodPhase.Seconds()
-	s.logf("%s flood of %.0f messages/s: another tenant's p99 goes from %.1f to %.1f ms (%.1f times; %.1f ms at first)",
-		f.name, rate, without, with, with/without, atStart)
+	var with float64
+	beside := sent.rateDuring(func() { with = small.p99(probe, floodPhase) })
+	_ = measure.Pause(busy.ctx, aloneAfter)
+	alone := sent.rateDuring(func() { _ = measure.Pause(busy.ctx, floodPhase) })
+	s.logf("%s flood: %.0f messages/s alone, and %.0f beside another tenant (%.2f times)",
+		name, alone, beside, beside/alone)
+	s.logf("  that tenant's p99 goes from %.1f to %.1f ms (%.1f times; %.1f ms at first)",
+		without, with, with/without, atStart)
 	return errors.Join(busy.awaitProgress(small.ctx), busy.finish(small.ctx))
+}
+
+// rateDuring returns the increase per second while f runs.
+func (c *counter) rateDuring(f func()) float64 {
+	before, began := c.Load(), time.Now()
+	f()
+	return float64(c.Load()-before) / time.Since(began).Seconds()
 }
 
 func (f flood) start(w *workload, sent *counter) error {

@@ -15,6 +15,9 @@ import (
 
 const quietTopic = "quiet"
 
+// quietGroupsMax keeps the quiet tenant of a long run within the reserve of a full coordinator.
+const quietGroupsMax = 100
+
 // kafkaWithoutRetries connects as the user of the workload's own tenant. It uses versions of the requests that have one
 // coordinator key, and topic names instead of IDs.
 func (w *workload) kafkaWithoutRetries() (*kgo.Client, error) {
@@ -28,7 +31,7 @@ func (w *workload) kafkaWithoutRetries() (*kgo.Client, error) {
 
 // quietTenant keeps asking for a little of each pool that the noisy tenant fills. Its clients neither retry nor
 // reconnect, so a refusal or a lost connection shows.
-func quietTenant(ctx context.Context, w *workload) error {
+func quietTenant(ctx context.Context, w *workload, total time.Duration) error {
 	if _, err := w.createTenantWithTopic(ctx, quietTopic, 1); err != nil {
 		return err
 	}
@@ -38,7 +41,7 @@ func quietTenant(ctx context.Context, w *workload) error {
 	}
 	err = w.probe(ctx, "new groups and IDs", func(ctx context.Context) error {
 		return errors.Join(commitOffsets(ctx, k, rand.Text(), quietTopic, 1, ""), initTransactions(ctx, k, rand.Text()))
-	}, 3*time.Second)
+	}, max(3*time.Second, total/quietGroupsMax))
 	err = errors.Join(err, w.probeConsole(ctx))
 	for _, i := range w.members {
 		err = errors.Join(err, w.probeBroker(ctx, i))

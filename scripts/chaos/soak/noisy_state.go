@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	mqtt "github.com/eclipse/paho.mqtt.golang"
@@ -137,14 +138,28 @@ func (n *noisyTenant) pushAMQP() error {
 	if err != nil {
 		return err
 	}
+	var mu sync.Mutex // guards conn
+	// withQueue connects again if the broker has disconnected the client.
+	withQueue := func(arguments amqp.Table, f func(*amqp.Channel, string) error) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if conn.IsClosed() {
+			next, err := n.dialAMQP(1)
+			if err != nil {
+				return err
+			}
+			conn = next
+		}
+		return withReplyQueue(conn, arguments, f)
+	}
 	n.push("full reply queues", 10*time.Millisecond, func(context.Context, int) error {
-		return withReplyQueue(conn, amqp.Table{"padding": strings.Repeat("p", 30_000)},
+		return withQueue(amqp.Table{"padding": strings.Repeat("p", 30_000)},
 			func(ch *amqp.Channel, queue string) error {
 				return publishConfirmed(ch, "", queue, amqp.Publishing{Body: make([]byte, 200_000)})
 			})
 	})
 	n.push("wildcard bindings", 500*time.Millisecond, func(_ context.Context, i int) error {
-		return withReplyQueue(conn, nil, func(ch *amqp.Channel, queue string) error {
+		return withQueue(nil, func(ch *amqp.Channel, queue string) error {
 			key := fmt.Sprint(strings.Repeat("a.", i%40), strings.Repeat("#.*.", 40), i)
 			if err := ch.QueueBind(queue, key, "amq.topic", false, nil); err != nil {
 				return err
@@ -190,11 +205,17 @@ func (n *noisyTenant) pushMQTT() error {
 		}
 	}
 	n.push("sets of deep MQTT filters", 50*time.Millisecond, func(ctx context.Context, i int) error {
+		session := sessions[i%len(sessions)]
+		if !session.IsConnected() {
+			if err := awaitToken(ctx, session.Connect()); err != nil {
+				return err
+			}
+		}
 		filters := map[string]byte{}
 		for f := range 50 {
 			filters[fmt.Sprint(i, "-", f, strings.Repeat("/", 1000))] = 0
 		}
-		return subscribeMQTT(ctx, sessions[i%len(sessions)], filters)
+		return subscribeMQTT(ctx, session, filters)
 	})
 	return nil
 }

@@ -54,7 +54,10 @@ func run(ctx context.Context, o options) (err error) {
 	fail(err)
 	s.report()
 	if o.noisy || o.endurance {
-		err = errors.Join(err, s.setAside())
+		err = errors.Join(err, s.setAside(), s.cgroups.checkKills())
+	}
+	if violation := s.firstViolation.Load(); violation != nil {
+		err = errors.Join(err, *violation)
 	}
 	if err = errors.Join(err, s.checkLogs()); err != nil {
 		dir := o.logDir()
@@ -72,17 +75,16 @@ func (s *soak) play(ctx context.Context, o options) error {
 	if o.endurance {
 		return errors.Join(s.endure(ctx, o), s.stop(s.members...))
 	}
+	if o.noisy {
+		return s.playNoisy(ctx, o)
+	}
 	if err := s.startWorkloads(ctx, o); err != nil {
 		return err
 	}
 	if o.sick {
 		return s.sicken(ctx, o)
 	}
-	if o.noisy {
-		if err := s.makeNoise(ctx, o); err != nil {
-			return err
-		}
-	} else if err := s.operate(ctx, o.steps, time.Now().Add(o.time)); err != nil {
+	if err := s.operate(ctx, o.steps, time.Now().Add(o.time)); err != nil {
 		return err
 	}
 	return s.finish(ctx)

@@ -86,7 +86,7 @@ func (w *workload) atEnd(condition func(context.Context) error) {
 
 func (w *workload) violation(format string, args ...any) {
 	err := fmt.Errorf("%s: %s", w.name, fmt.Sprintf(format, args...))
-	if w.enduring {
+	if w.enduring || w.undisturbed.Load() {
 		w.firstViolation.CompareAndSwap(nil, new(fmt.Errorf("at %s: %w", time.Now().Format(time.TimeOnly), err)))
 		return
 	}
