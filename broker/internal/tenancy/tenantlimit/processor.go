@@ -17,13 +17,14 @@ import (
 // of estimated work, and adjusts that quota to the measured load. Front ends enforce it like request_percentage.
 //
 //  1. There is a quota only while a tenant other than the largest is active.
-//  2. The quota begins when the load reaches loadHigh for the second time within unusedMax. The first interval may hold
-//     only the start of a tenant's traffic, which would understate its work for rule 3. The quota then falls and rises
-//     to keep the load at loadTarget.
-//  3. It stays above twice the smallest active tenant's work, and above quotaMin. Other processes can cause the load,
-//     so it also stays above keptMin of the work that the largest tenant did before.
+//  2. When the load reaches loadHigh, the broker measures the tenants' work for measuredIntervals more. If the load is
+//     still that high, the quota begins. It then falls and rises to keep the load at loadTarget.
+//  3. It stays above twice the smallest active tenant's work, above quotaMin, and above keptMin of the largest
+//     measured work. That matters more than loadTarget, which small requests or other processes can put out of reach.
 //  4. It ends when no tenant has used half of it for unusedMax.
 //  5. It delays requests, and never refuses one.
+//  6. A quota hides that a tenant's demand has grown, so it is lifted for a new measurement every measureEvery. Brokers
+//     do that at the same time of day, because a client that one of them throttles also sends less to the others.
 
 const (
 	// adjustEvery is longer than the sampling interval of batching.CPU.
@@ -35,7 +36,10 @@ const (
 	gain = 1.5
 	// quotaMin is for each processor. Quotas and rates of work are in estimated seconds per second.
 	quotaMin = 0.02
-	keptMin  = 1.0 / 8
+	// keptMin leaves a tenant half of its throughput, with a margin for the error of the measurement.
+	keptMin = 0.6
+	// Measurements take less than a hundredth of the time, so they do not decide the p99 of the other tenants.
+	measuredIntervals, measureEvery = 2, 3 * time.Minute
 	// A tenant is active for activeFor after it has written or read a record.
 	activeFor = 5 * time.Second
 	unusedMax = 5 * time.Second
@@ -47,7 +51,7 @@ type processor struct {
 
 	quota, floor       float64 // 0: there is no quota
 	adjusted, lastUsed time.Time
-	lastHigh           time.Time // when the load last reached loadHigh without a quota
+	measuring          int // the intervals that are left of a measurement
 }
 
 // ShareProcessors adjusts the tenants' quota of work until ctx ends.
@@ -112,6 +116,7 @@ func (p *processor) adjust(load func() float64, procs int) {
 	if elapsed < adjustEvery/2 { // the previous tick was late
 		return
 	}
+	measureAgain := !now.Truncate(measureEvery).Equal(p.adjusted.Truncate(measureEvery))
 	p.adjusted = now
 	largest, smallest := 0.0, math.Inf(1)
 	for _, m := range p.all() {
@@ -125,25 +130,41 @@ func (p *processor) adjust(load func() float64, procs int) {
 		p.follow(load(), largest, max(2*smallest, quotaMin*float64(procs)))
 	}
 	if smallest >= largest { // no other tenant than the largest is active
-		p.quota = 0
+		p.quota, p.measuring = 0, 0
+	}
+	if measureAgain && p.quota > 0 {
+		p.quota, p.measuring = 0, measuredIntervals
 	}
 	for _, m := range p.all() {
 		m.setQuota(p.quota)
 	}
 }
 
+// measure applies rule 2 to an interval without a quota.
+func (p *processor) measure(overloaded bool) {
+	if p.measuring == 0 {
+		if overloaded {
+			p.measuring = measuredIntervals
+		}
+		return
+	}
+	p.measuring--
+	if p.measuring > 0 || !overloaded {
+		return
+	}
+	for _, m := range p.all() {
+		p.quota = max(p.quota, m.peak())
+	}
+	p.floor, p.lastUsed = p.quota*keptMin, p.adjusted
+}
+
 // follow applies rules 2 to 4. largest is the highest rate of a tenant, and least is the lowest quota that is allowed.
 func (p *processor) follow(load, largest, least float64) {
 	if p.quota == 0 {
-		if load < loadHigh || largest <= least {
-			return
-		}
-		first := p.adjusted.Sub(p.lastHigh) > unusedMax
-		p.lastHigh = p.adjusted
-		if first {
-			return
-		}
-		p.quota, p.floor = largest, largest*keptMin
+		p.measure(load >= loadHigh && largest > least)
+	}
+	if p.quota == 0 {
+		return
 	}
 	if largest >= p.quota/2 {
 		p.lastUsed = p.adjusted

@@ -1,7 +1,6 @@
 package tenantlimit
 
 import (
-	"cmp"
 	"context"
 	"math/rand/v2"
 	"sync"
@@ -159,15 +158,14 @@ func TestNoThrottlingWithoutABenefit(t *testing.T) {
 	}
 }
 
-func TestForeignLoadStarvesNoTenant(t *testing.T) {
+func TestBusyTenantKeepsHalfThoughTheLoadStaysHigh(t *testing.T) {
 	eachModel(t, func(m *model) {
 		m.foreign = 1
-		m.trickle(smallTenant)
 		large := m.flood(largeTenant)
+		alone := m.throughput(large)
+		m.trickle(smallTenant)
 		m.run(20 * time.Second)
-		if load := m.run(10 * time.Second); load < 0.9*keptMin {
-			m.Errorf("the tenants get %.2f of the processor", load)
-		}
+		m.expectHalf(large, alone)
 		large.stop()
 		m.run(2 * unusedMax)
 		if m.quota != 0 {
@@ -176,15 +174,50 @@ func TestForeignLoadStarvesNoTenant(t *testing.T) {
 	})
 }
 
-func TestTrafficThatBeginsLateInAnIntervalKeepsItsFloor(t *testing.T) {
-	p := processor{adjusted: time.Now()}
-	const full = 0.8
-	p.follow(1, full/10, quotaMin)
-	for range 20 {
-		p.adjusted = p.adjusted.Add(adjustEvery)
-		p.follow(1, cmp.Or(p.quota, full), quotaMin)
+// throughput returns calls per second.
+func (m *model) throughput(c *modelClients) float64 {
+	const span = 10 * time.Second
+	before := c.calls.Load()
+	m.run(span)
+	return float64(c.calls.Load()-before) / span.Seconds()
+}
+
+// expectHalf checks that clients are throttled, but to no less than half of what they get alone. A measurement also
+// counts the calls that begin to queue in it, which can raise the floor by a third.
+func (m *model) expectHalf(c *modelClients, alone float64) {
+	m.Helper()
+	if kept := m.throughput(c) / alone; kept < 0.5 || kept > 0.85 {
+		m.Errorf("the tenant keeps %.2f of its throughput", kept)
 	}
-	if p.quota != full*keptMin {
-		t.Errorf("the quota has fallen to %v, not to %v", p.quota, full*keptMin)
-	}
+}
+
+func TestTrafficThatBeginsLateInAnIntervalKeepsHalf(t *testing.T) {
+	eachModel(t, func(m *model) {
+		m.foreign = 1
+		m.trickle(smallTenant)
+		m.run(time.Second)
+		time.Sleep(adjustEvery * 3 / 4)
+		large := m.flood(largeTenant)
+		time.Sleep(adjustEvery / 4)
+		m.adjust(func() float64 { return 1 }, 1)
+		m.run(5 * time.Second)
+		m.expectHalf(large, 1/m.service.Seconds())
+	})
+}
+
+func TestDemandThatGrowsUnderAQuotaIsMeasuredAgain(t *testing.T) {
+	eachModel(t, func(m *model) {
+		time.Sleep(time.Until(time.Now().Truncate(measureEvery).Add(measureEvery - 10*time.Second)))
+		m.foreign = 1
+		m.trickle(smallTenant)
+		modest := m.connect(largeTenant, 1, 4*m.service)
+		m.run(5 * time.Second)
+		if m.quota == 0 {
+			m.Fatal("there is no quota")
+		}
+		modest.stop()
+		large := m.flood(largeTenant)
+		m.run(5*time.Second + measuredIntervals*adjustEvery)
+		m.expectHalf(large, 1/m.service.Seconds())
+	})
 }

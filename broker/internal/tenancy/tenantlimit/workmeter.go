@@ -2,6 +2,7 @@ package tenantlimit
 
 import (
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,6 +30,7 @@ type workMeter struct {
 
 	// Only the caller of processor.adjust uses these.
 	rate       float64
+	recent     [measuredIntervals]float64 // the rates of single intervals, newest first
 	lastActive time.Time
 
 	mu    sync.Mutex
@@ -83,6 +85,8 @@ func (m *workMeter) wait() time.Duration {
 func (m *workMeter) sample(now time.Time, elapsed time.Duration) {
 	rate := float64(m.work.Swap(0)) / float64(elapsed)
 	m.rate = max(rate, (m.rate+rate)/2)
+	copy(m.recent[1:], m.recent[:])
+	m.recent[0] = rate
 	active := m.active.Swap(false)
 	if active {
 		m.lastActive = now
@@ -92,6 +96,9 @@ func (m *workMeter) sample(now time.Time, elapsed time.Duration) {
 		m.throttledFor.Add(int64(elapsed))
 	}
 }
+
+// peak returns the highest recent rate. A stall, or the quota of another broker, can have lowered the others.
+func (m *workMeter) peak() float64 { return slices.Max(m.recent[:]) }
 
 func (m *workMeter) setQuota(quota float64) {
 	m.mu.Lock()
