@@ -159,3 +159,15 @@ func TestScheduleYieldsEarliest(t *testing.T) {
 		}
 	}
 }
+
+func TestSettingsCacheOfShortLivedSubscriptionsIsBounded(t *testing.T) {
+	s := (&metadata.State{}).Indexed()
+	c := &settingsCache{topic: "t", latest: func() *metadata.State { return s }, all: new(settingsCaches),
+		parse: func(*metadata.State, string, string) queue.Settings { return queue.Settings{} }}
+	for i := range 2 * parsedMax {
+		c.get(fmt.Sprint(i))
+		if len(c.parsed) > parsedMax {
+			t.Fatalf("the cache has the settings of %d subscriptions", len(c.parsed))
+		}
+	}
+}
