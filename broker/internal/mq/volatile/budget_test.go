@@ -41,3 +41,24 @@ func TestMessagesCostAtMostTwiceTheirCharge(t *testing.T) {
 		})
 	}
 }
+
+func TestABodyInManyQueuesCountsOnce(t *testing.T) {
+	budget, m := NewBudget(32<<20), &mq.Message{Body: make([]byte, 1<<20)}
+	var stores []*Store
+	for range 100 {
+		s, _ := open(t, unlimited, budget)
+		if _, err := s.Add(mq.Arrival{Message: m}, false); err != nil {
+			t.Fatal(err)
+		}
+		stores = append(stores, s)
+	}
+	for i, s := range stores {
+		if want := int64(len(m.Body) + (len(stores)-i)*overhead); budget.Used() != want {
+			t.Fatalf("after %d queues have closed, %d bytes are used, want %d", i, budget.Used(), want)
+		}
+		s.Close()
+	}
+	if budget.Used() != 0 {
+		t.Errorf("%d bytes remain", budget.Used())
+	}
+}

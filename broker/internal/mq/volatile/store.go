@@ -65,7 +65,7 @@ func (s *Store) Add(a mq.Arrival, wanted bool) (mq.Delivery, error) {
 	now := s.advance()
 	e := &entry{message: a.Message, size: a.Message.Size()}
 	s.countArrival(e)
-	if !s.cfg.Budget.reserve(s.held, e.cost()) {
+	if !s.cfg.Budget.reserve(s.held, e.cost(), keyOf(e.message.Body)) {
 		s.cfg.OverBudget()
 		return mq.Delivery{}, mq.Refuse(mq.Full, "queue '%s' has reached its memory limit", s.queue.Name.Name)
 	}
@@ -161,7 +161,7 @@ func (s *Store) lock(e *entry) mq.Delivery {
 
 func (s *Store) free(e *entry) {
 	s.held -= e.cost()
-	s.cfg.Budget.release(e.cost())
+	s.cfg.Budget.release(e.cost(), keyOf(e.message.Body))
 }
 
 // Take implements mq.Store. The first message may exceed maxBytes.

@@ -242,14 +242,14 @@ func runModel(t *testing.T, rng *rand.Rand) {
 
 func TestForgottenQueuesLeaveRoom(t *testing.T) {
 	const limit = 64 << 20
-	budget, a := NewBudget(limit), mq.Arrival{Message: &mq.Message{Body: make([]byte, 16<<10)}}
+	budget := NewBudget(limit)
 	for i := range 50 {
 		s, _ := open(t, unlimited, budget)
 		reports := 0
 		s.cfg.OverBudget = func() { reports++ }
 		var err error
 		for err == nil {
-			_, err = s.Add(a, false)
+			_, err = s.Add(mq.Arrival{Message: &mq.Message{Body: make([]byte, 16<<10)}}, false)
 		}
 		if reports != 1 {
 			t.Fatalf("one refused message was reported %d times", reports)
