@@ -22,12 +22,19 @@ type Consume struct {
 	Receiver Receiver
 	// Stream is nil for a consumer that cannot read a stream.
 	Stream *StreamOptions
+	// Reserve is for a large message that has no room among the broker's unwritten deliveries, which stalled clients
+	// may have filled. It is nil without a memory limit, and the consumer then tries again periodically.
+	Reserve Reserve
 
 	Managed *Permission
 	// AlsoManaged are needed besides Managed, if several topics feed the queue.
 	AlsoManaged []Permission
 	Checks      Checks
 }
+
+// Reserve waits for memory of the front end, and holds it until ctx ends. It reports false if ctx or the connection
+// ends first.
+type Reserve func(ctx context.Context, bytes int) bool
 
 // ConsumerInfo describes a consumer to its queue and to operators.
 type ConsumerInfo struct {

@@ -44,12 +44,14 @@ type conn struct {
 	args      mq.Reader
 	channels  map[uint16]*channel // changed while mu is held, for describeChannels
 	consumers int
+	frameHeld int64 // see holdFrame
 	settling  settlements
 	taken     []unacked // scratch space of acknowledge
 
+	broken       atomic.Bool // the writer discards its output
 	channelCount atomic.Int32
 	unstored     atomic.Int64 // publishes without an outcome
-	backlog      atomic.Int64 // see backlogMax
+	backlog      atomic.Int64 // the memory of unwritten replies, returns and confirms, but not of deliveries
 	traffic      rate.Meter   // see mq.ConnectionInfo.Traffic
 
 	mu         sync.Mutex
@@ -62,8 +64,12 @@ type conn struct {
 func newConn(s *listener, nc *server.Client) *conn {
 	c := &conn{server: s, nc: nc, channels: map[uint16]*channel{}}
 	c.Conn = pushconn.New(s.Server, nc,
-		pushconn.Options{ErrShutdown: errShutdown, ErrSessionOver: errSessionOver, OnBlocked: c.tellBlocked})
+		pushconn.Options{ErrShutdown: errShutdown, ErrSessionOver: errSessionOver, OnBlocked: c.tellBlocked,
+			Backlog: func() int { return int(c.backlog.Load()) }})
 	c.ctx, c.in.read, c.frameMax = c.Context(), c.readCounted, loginFrameMax
+	if s.Limited() {
+		c.in.reserve = c.holdFrame
+	}
 	return c
 }
 
@@ -96,11 +102,12 @@ func (c *conn) step() error {
 	if err := c.RunTasks(); err != nil {
 		return err
 	}
-	if err := c.awaitWriter(backlogMax); err != nil {
+	if err := c.awaitWriter(int64(c.BacklogLimit())); err != nil {
 		return err
 	}
 	switch f, err := c.in.next(c.frameMax); {
 	case err == nil:
+		c.releaseFrame()
 		return c.dispatch(f)
 	case errors.Is(err, pushconn.ErrInterrupted):
 		return nil

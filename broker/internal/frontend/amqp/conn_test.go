@@ -15,6 +15,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/pushconn"
 )
 
 type badInput struct {
@@ -200,7 +201,7 @@ func TestClientThatDoesNotRead(t *testing.T) {
 		nc := f.dial()
 		go func() { _, _ = io.CopyN(io.Discard, nc, 4096) }()
 		flood := slices.Concat(greeting("", 0), bytes.Repeat(publishFrames("", 1000), 5000))
-		if n, _ := nc.Write(flood); n > backlogMax+frameMax {
+		if n, _ := nc.Write(flood); n > pushconn.BacklogMax+frameMax {
 			t.Errorf("the server has taken %d bytes that it must return", n)
 		}
 	})

@@ -46,6 +46,7 @@ func (ch *channel) consume(r *mq.Reader) error {
 	k := &consumer{channel: ch, tag: tag, queue: name.Name, noAck: noAck, prefetch: ch.consumerPrefetch,
 		firstPrefetch: ch.consumerPrefetch}
 	source, err := invoke(c, mq.OpConsume, mq.Consuming.Consume, mq.Consume{Queue: name, Receiver: k, Stream: stream,
+		Reserve: c.OutputReserver(),
 		ConsumerInfo: mq.ConsumerInfo{
 			Owner: c.owner, Channel: ch.id, Tag: tag, Priority: priority, Prefetch: k.limit(), NoAck: noAck,
 			Exclusive: exclusive,

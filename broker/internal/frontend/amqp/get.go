@@ -16,6 +16,9 @@ func (ch *channel) get(r *mq.Reader) error {
 	if err := cmp.Or(err, c.throttle(api.UsesFetch)); err != nil {
 		return err
 	}
+	if c.broken.Load() { // the request was pipelined, and its message would be discarded
+		return nil
+	}
 	_, memory := c.server.Deliveries.Begin(c.ctx, 0) // nil without a memory limit
 	defer memory.Close()
 	memory.ChargeTo(c.Principal())

@@ -5,17 +5,24 @@ import (
 	"sync"
 )
 
-type largeBuffer [frameMax + frameOverhead]byte
+// mediumBytes is the size of the buffers that a limited server uses without charging them.
+const mediumBytes = 16 << 10
 
-var largeBuffers = sync.Pool{New: func() any { return new(largeBuffer) }}
+var (
+	mediumBuffers = sync.Pool{New: func() any { return new(make([]byte, mediumBytes)) }}
+	largeBuffers  = sync.Pool{New: func() any { return new(make([]byte, frameMax+frameOverhead)) }}
+)
 
 // input splits a stream into frames. It borrows a large buffer only while data keeps coming, so that idle connections
 // are cheap.
 type input struct {
-	read   func([]byte) (int, error)
-	unread []byte
-	small  [4 << 10]byte
-	large  *largeBuffer
+	read     func([]byte) (int, error)
+	unread   []byte
+	small    [4 << 10]byte
+	borrowed *[]byte
+	from     *sync.Pool // of borrowed
+	// reserve is called before a payload that needs a large buffer. If it is nil, such a buffer serves all frames.
+	reserve func(size int) error
 }
 
 // next returns a frame whose payload is at most limit bytes. It may be called again after a timeout.
@@ -28,6 +35,11 @@ func (in *input) next(limit int) (frame, error) {
 		return frame{}, frameError.errorf("frame_too_large: %d bytes, and frame_max is %d", size, limit)
 	}
 	end := framePrefix + int(size)
+	if end >= mediumBytes && in.reserve != nil {
+		if err := in.reserve(int(size)); err != nil {
+			return frame{}, err
+		}
+	}
 	if err := in.fill(end + 1); err != nil {
 		return frame{}, err
 	}
@@ -44,15 +56,16 @@ func (in *input) fill(need int) error {
 		return nil
 	}
 	buf := in.small[:]
-	if len(in.unread) == 0 {
+	switch {
+	case len(in.unread) == 0:
 		in.discard()
-	} else {
-		if in.large == nil {
-			in.large = largeBuffers.Get().(*largeBuffer)
-		}
-		buf = in.large[:]
+	case in.reserve == nil:
+		buf = in.moveTo(&largeBuffers)
+	case need <= mediumBytes:
+		buf = in.moveTo(&mediumBuffers)
+	default:
+		buf = in.moveTo(&largeBuffers)[:need] // nothing remains that would keep the buffer after the frame
 	}
-	in.unread = buf[:copy(buf, in.unread)]
 	for len(in.unread) < need {
 		n, err := in.read(buf[len(in.unread):])
 		if in.unread = buf[:len(in.unread)+n]; err != nil && len(in.unread) < need {
@@ -62,9 +75,23 @@ func (in *input) fill(need int) error {
 	return nil
 }
 
-func (in *input) discard() {
-	if in.large != nil {
-		largeBuffers.Put(in.large)
+// moveTo returns a buffer of a pool that begins with the unread bytes.
+func (in *input) moveTo(pool *sync.Pool) []byte {
+	buf := in.borrowed
+	if in.from != pool {
+		buf = pool.Get().(*[]byte)
 	}
-	in.large, in.unread = nil, nil
+	n := copy(*buf, in.unread)
+	if in.from != pool {
+		in.discard()
+	}
+	in.borrowed, in.from, in.unread = buf, pool, (*buf)[:n]
+	return *buf
+}
+
+func (in *input) discard() {
+	if in.borrowed != nil {
+		in.from.Put(in.borrowed)
+	}
+	in.borrowed, in.from, in.unread = nil, nil, nil
 }

@@ -18,6 +18,25 @@ func (c *conn) hold(n int64) error {
 	return err
 }
 
+// holdFrame charges a large frame while it arrives. The frames of a body are part of their message's charge.
+func (c *conn) holdFrame(size int) error {
+	if c.Held() >= int64(size) || c.registered == nil || c.ctx.Err() != nil {
+		return nil
+	}
+	err := c.hold(int64(size))
+	if err == nil {
+		c.frameHeld = int64(size)
+	}
+	return err
+}
+
+func (c *conn) releaseFrame() {
+	if c.frameHeld > 0 {
+		c.Release(c.frameHeld)
+		c.frameHeld = 0
+	}
+}
+
 // tellBlocked tells the client why its messages have to wait, or with an empty reason that none waits any more.
 func (c *conn) tellBlocked(reason string) {
 	switch {

@@ -6,13 +6,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
-const (
-	// backlogMax is the memory of unwritten replies, returns and confirms at which the reader pauses. The broker limits
-	// deliveries by itself: see mq.Consumer.Written.
-	backlogMax = 1 << 20
-	// outputOverhead is the memory of an output.
-	outputOverhead = 128
-)
+// outputOverhead is the memory of an output.
+const outputOverhead = 128
 
 // output is a method to send, with its content if it has a Message.
 type output struct {

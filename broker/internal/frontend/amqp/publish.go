@@ -132,7 +132,7 @@ func (ch *channel) publish(in incoming) error {
 		return err
 	}
 	ch.Stored(sequence, err)
-	return c.awaitWriter(backlogMax) // a large returned message keeps its reservation until it is written
+	return c.awaitWriter(int64(c.BacklogLimit())) // a large returned message keeps its reservation until it is written
 }
 
 func withoutBCC(m *mq.Message) *mq.Message {

@@ -9,14 +9,12 @@ import (
 	"github.com/flotilla-log/flotilla/broker/rate"
 )
 
-// flushBytes is how much the writer collects before it writes. Larger body frames are not copied.
-const flushBytes = 96 << 10
-
 // writer is the state of a connection's writing goroutine.
 type writer struct {
-	conn     *conn
-	buf      []byte
-	settling settlements // of consumers that do not acknowledge
+	conn       *conn
+	buf        []byte
+	flushBytes int         // how much it collects before it writes; larger body frames are not copied
+	settling   settlements // of consumers that do not acknowledge
 }
 
 // startWriter starts the writer and the heartbeats in both directions.
@@ -36,22 +34,27 @@ func (w *writer) drain() (last bool) {
 	if err := c.server.Panics.Run(c.server.Name, "write", func() { w.writeAll(box.outputs) }); err != nil {
 		c.FailWrites(err)
 	}
+	c.broken.Store(c.WritesFailed())
 	c.recycle(box)
 	return last
 }
 
 func (w *writer) writeAll(outputs []output) {
 	defer w.reportWritten(outputs)
-	buf := largeBuffers.Get().(*largeBuffer)
-	defer largeBuffers.Put(buf)
-	w.buf = buf[:0]
+	buffers := &largeBuffers
+	if w.conn.server.Limited() { // a client that does not read keeps the buffer
+		buffers = &mediumBuffers
+	}
+	buf := buffers.Get().(*[]byte)
+	defer buffers.Put(buf)
+	w.buf, w.flushBytes = (*buf)[:0], len(*buf)*3/4
 	for i := 0; i < len(outputs) && !w.conn.WritesFailed(); i++ {
 		if o := &outputs[i]; o.consumer != nil {
 			w.deliver(o)
 		} else if w.buf = append(w.buf, o.frames...); o.Message != nil {
 			w.content(o)
 		}
-		if len(w.buf) >= flushBytes {
+		if len(w.buf) >= w.flushBytes {
 			w.flush(nil)
 		}
 	}
@@ -82,7 +85,7 @@ func (w *writer) content(o *output) {
 	w.buf = appendContentHeader(w.buf, o.channel, &o.Delivery)
 	for part := range slices.Chunk(o.Message.Body, w.conn.frameMax-frameOverhead) {
 		e := beginFrame(w.buf, frameBody, o.channel)
-		if len(e.b)+len(part) < flushBytes {
+		if len(e.b)+len(part) < w.flushBytes {
 			w.buf = e.raw(part...).end()
 			continue
 		}

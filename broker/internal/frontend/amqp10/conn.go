@@ -38,7 +38,8 @@ type conn struct {
 
 	// These belong to the reader.
 	in           *bufio.Reader
-	frameBytes   int // of the last frame, reserved in the memory budget
+	frameBytes   int  // of the last frame, reserved in the memory budget
+	continued    bool // more parts of the last frame's message follow
 	sessions     map[uint16]*session
 	links        int
 	transactions map[string]*transaction
@@ -85,6 +86,10 @@ func (c *conn) next(limit int) (f codec.Frame, err error) {
 	for f.Kind == 0 && err == nil {
 		c.model.Release(c.frameBytes)
 		c.frameBytes = 0
+		if !c.continued {
+			c.model.Arrived()
+		}
+		c.continued = false
 		f, err = codec.ReadFrame(c.in, limit, c.reserveFrame)
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -94,6 +99,11 @@ func (c *conn) next(limit int) (f codec.Frame, err error) {
 }
 
 func (c *conn) reserveFrame(size int) error {
+	if size > frameMax/8 { // it may be the first of several
+		if err := c.model.Expect(); err != nil {
+			return err
+		}
+	}
 	err := c.model.Hold(size)
 	if err == nil {
 		c.frameBytes = size

@@ -178,6 +178,10 @@ func (p *producer) useCredit() bool {
 }
 
 func (p *producer) collect(in *incoming, part []byte) error {
+	if err := p.model.Expect(); err != nil {
+		return err
+	}
+	p.continued = true
 	if err := p.model.Hold(len(part)); err != nil {
 		return err
 	}
@@ -188,7 +192,7 @@ func (p *producer) collect(in *incoming, part []byte) error {
 func (p *producer) dropPartial() {
 	if p.partial != nil {
 		p.model.Release(p.partial.held)
-		p.partial = nil
+		p.partial, p.continued = nil, false
 	}
 }
 

@@ -121,7 +121,7 @@ func (k *consumer) forget(dispatches []*dispatch) {
 	for _, e := range dispatches {
 		if !e.settled {
 			e.settled, last = true, max(last, k.find(e.wireID))
-			delete(k.held, e.record)
+			delete(k.held, e.key())
 		}
 	}
 	start := last + 1

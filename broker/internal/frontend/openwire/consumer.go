@@ -1,6 +1,7 @@
 package openwire
 
 import (
+	"hash/maphash"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
@@ -9,7 +10,7 @@ import (
 )
 
 // scratchMax is the size of the largest encoding buffer that a connection keeps.
-const scratchMax = 64 << 10
+const scratchMax = 16 << 10
 
 // consumer is a client's consumer or browser. conn.mu guards it.
 type consumer struct {
@@ -26,8 +27,8 @@ type consumer struct {
 
 	delivered, allowed int64 // totals, for the credit of source
 
-	unacked []*dispatch // in the order of dispatch
-	held    map[record]*dispatch
+	unacked []*dispatch          // in the order of dispatch
+	held    map[uint64]*dispatch // by record.key
 }
 
 // record identifies a stored message.
@@ -36,6 +37,11 @@ type record struct {
 	id     string
 	offset int64
 }
+
+var recordSeed = maphash.MakeSeed()
+
+// key keeps the map of unsettled messages small.
+func (r record) key() uint64 { return maphash.Comparable(recordSeed, r) }
 
 // dispatch is a message that the client has not settled.
 type dispatch struct {
@@ -63,7 +69,7 @@ func (c *conn) addConsumer(info *codec.ConsumerInfo) error {
 		return err
 	}
 	k := &consumer{
-		c: c, id: info.ID, destination: info.Destination, browser: info.Browser, held: map[record]*dispatch{},
+		c: c, id: info.ID, destination: info.Destination, browser: info.Browser, held: map[uint64]*dispatch{},
 	}
 	source, err := c.subscribe(jms.Subscription{
 		Destination: info.Destination, Selector: info.Selector, Name: info.Subscription, Durable: info.Subscription != "",
@@ -115,7 +121,7 @@ func (k *consumer) Deliver(d *jms.Delivery) {
 	defer k.grant()
 	k.delivered++
 	r := record{d.From(), strings.Clone(d.Message.ID), d.Sequence}
-	if earlier := k.held[r]; earlier != nil && !k.browser {
+	if earlier := k.held[r.key()]; earlier != nil && earlier.record == r && !k.browser {
 		// The queue has lost track of the earlier delivery. The client still has it, and will settle this one with it.
 		c.Settle(mq.Return, earlier.delivery)
 		earlier.delivery = d
@@ -130,7 +136,7 @@ func (k *consumer) Deliver(d *jms.Delivery) {
 		c.scratch = frame
 	}
 	e := &dispatch{record: r, delivery: d, wireID: w.ID, persistent: w.Persistent}
-	k.unacked, k.held[r] = append(k.unacked, e), e
+	k.unacked, k.held[r.key()] = append(k.unacked, e), e
 	k.buffered++
 	k.endPull()
 	c.announceReplyTo(w.ReplyTo)

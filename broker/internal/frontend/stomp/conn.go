@@ -49,7 +49,7 @@ func newConn(server *jms.Server, model *jms.Conn, now func() time.Time) *conn {
 	return &conn{
 		Conn: model, server: server, now: now, version: v10, session: rand.Text(),
 		decoder: decoder{in: bufio.NewReaderSize(model, 8<<10), version: v10, maxBody: connectBodyMax,
-			hold: model.Hold},
+			hold: model.Hold, expect: model.Expect},
 		subscriptions: map[string]*subscription{}, transactions: map[string]*transaction{}, unacked: map[string]*unacked{},
 	}
 }
@@ -73,6 +73,7 @@ func (c *conn) serve() {
 // step reads and handles one frame. It drops the body, so that an idle connection holds none.
 func (c *conn) step(handle func(*frame) error) (*frame, error) {
 	f, err := c.decoder.next()
+	c.Arrived()
 	defer c.Release(c.decoder.held)
 	if cause := context.Cause(c.Context()); cause != nil { // the frame may have been buffered
 		return &frame{}, cause

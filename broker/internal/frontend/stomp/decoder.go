@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -14,6 +15,8 @@ const (
 	// headBytesMax limits the command and the headers of a frame, and headersMax their number.
 	headBytesMax = 64 << 10
 	headersMax   = 1000
+	// headBytesFree is the part of a head that needs no reservation.
+	headBytesFree = 8 << 10
 )
 
 // decoder reads frames.
@@ -21,9 +24,11 @@ type decoder struct {
 	in      *bufio.Reader
 	version version
 	maxBody int
-	// hold reserves memory for a part of a body. held is the sum for the last frame.
+	// hold reserves memory for a part of a frame. held is the sum for the last frame.
 	hold func(n int) error
 	held int
+	// expect precedes the parts of a long body without content-length. It may be nil.
+	expect func() error
 
 	room int // for the rest of the head
 }
@@ -59,6 +64,11 @@ func (d *decoder) line() (string, error) {
 		part, err := d.in.ReadSlice('\n')
 		if d.room -= len(part); d.room < 0 {
 			return "", fmt.Errorf("the headers of a frame exceed %d bytes", headBytesMax)
+		}
+		if headBytesMax-d.room > headBytesFree {
+			if err := d.reserve(len(part)); err != nil {
+				return "", err
+			}
 		}
 		if line.Write(part); errors.Is(err, bufio.ErrBufferFull) {
 			continue
@@ -135,10 +145,19 @@ func (d *decoder) delimitedBody() ([]byte, error) {
 		if len(body)+len(part) > d.maxBody {
 			return nil, fmt.Errorf("the body exceeds %d bytes", d.maxBody)
 		}
+		if errors.Is(err, bufio.ErrBufferFull) && d.expect != nil {
+			if err := d.expect(); err != nil {
+				return nil, err
+			}
+		}
 		if err := d.reserve(len(part)); err != nil {
 			return nil, err
 		}
-		if body = append(body, part...); !errors.Is(err, bufio.ErrBufferFull) {
+		if len(body)+len(part) > cap(body) { // append would copy a large body five times
+			body = slices.Grow(body, max(len(body), len(part)))
+		}
+		body = append(body, part...)
+		if !errors.Is(err, bufio.ErrBufferFull) {
 			return body, err
 		}
 	}

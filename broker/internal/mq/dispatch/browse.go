@@ -116,7 +116,7 @@ func (d *Dispatcher) onBrowse(ctx context.Context, req browseRequest) (reply bro
 		if matches, _ := s.MatchesWithin(found.Message.Identifier, messageSteps); matches {
 			reply.deliveries, bytes = append(reply.deliveries, putDelivery(nil, found)), bytes+found.Size
 		}
-		return len(reply.deliveries) < pageMax && bytes < takeBytes && time.Since(began) < d.route.CallTimeout/4
+		return len(reply.deliveries) < pageMax && bytes < pageBytes && time.Since(began) < d.route.CallTimeout/4
 	})
 	return reply, err
 }

@@ -36,10 +36,16 @@ type consumer struct {
 	committing int // held tokens that are in a commit
 	excused    int // claimed tokens that a commit may have removed before the home saw the claim
 
-	window     int    // 0 while it is paused for lack of memory
-	unwritten  int    // bytes that the receiver holds
-	unreported int    // bytes that are written, which the home does not know yet
-	returned   uint64 // the number of the last settlement that returned messages for lack of memory
+	window     int          // 0 while it is paused for lack of memory
+	unwritten  mq.Unwritten // what the receiver holds
+	unreported int          // bytes that are written, which the home does not know yet
+	returned   uint64       // the number of the last settlement that returned messages for lack of memory
+	meanSize   int          // of the last deliveries, or 0
+
+	reserve     mq.Reserve    // may be nil
+	reservation *reservation  // may be nil
+	lacked      int           // the memory of the message for which the consumer is paused, or 0
+	unusedWait  time.Duration // see unusedMin
 
 	groups groupSet
 	puller
@@ -74,7 +80,7 @@ func (c *consumer) unlessMerged(f func()) *merger {
 func (c *consumer) registration() registration {
 	c.unreported, c.excused = 0, c.committing
 	return registration{
-		id: c.id, phase: c.phase, info: c.info, rank: c.rank, unwritten: c.unwritten, window: c.window,
+		id: c.id, phase: c.phase, info: c.info, rank: c.rank, unwritten: c.unwritten.Size, window: c.window,
 		tokens: slices.Collect(maps.Keys(c.held)), groups: c.copyGroups(), flow: c.flow,
 	}
 }
@@ -120,6 +126,7 @@ func (c *consumer) deliver(f *frame) {
 	if len(deliveries) == 0 {
 		return
 	}
+	c.copyBodies(deliveries)
 	deliveries = forClients(c.p.queue, deliveries)
 	if c.held == nil {
 		c.held = map[mq.Token]time.Time{}
@@ -159,6 +166,9 @@ func (c *consumer) end(why *mq.Error) {
 	if c.phase != ended {
 		c.phase = ended
 		close(c.done)
+	}
+	if c.unwritten.Size == 0 {
+		c.endReservation()
 	}
 	c.endDrain()
 	c.p.retire(c)

@@ -24,7 +24,7 @@ func (d *Dispatcher) Consume(ctx context.Context, req mq.Consume) (mq.Consumer, 
 	if err != nil {
 		return nil, err
 	}
-	c := &consumer{phase: joining, info: req.ConsumerInfo, receiver: req.Receiver}
+	c := &consumer{phase: joining, info: req.ConsumerInfo, receiver: req.Receiver, reserve: req.Reserve}
 	if n := d.partitions(q); n > 1 {
 		err = d.registerMerged(ctx, q, n, c)
 	} else {
@@ -207,7 +207,8 @@ func (d *Dispatcher) own(c *consumer) {
 }
 
 func (d *Dispatcher) disown(c *consumer) {
-	c.discharge(c.unwritten)
+	c.discharge(c.unwritten.Size)
+	c.endReservation()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.owned[c.info.Owner][c.id] != nil { // a consumer can retire more than once

@@ -14,8 +14,9 @@ const (
 	// A Take asks for at most takeMax messages and takeBytes bytes.
 	takeMax   = 1024
 	takeBytes = 1 << 20
-	// pageMax limits the messages of an mq.Page.
-	pageMax = 256
+	// pageMax limits the messages of an mq.Page, which also ends with the message that reaches pageBytes.
+	pageMax   = 256
+	pageBytes = 512 << 10
 	// groupsMax is the number of groups beyond which a consumer loses those without unsettled messages.
 	groupsMax = 16384
 

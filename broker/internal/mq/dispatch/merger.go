@@ -54,8 +54,8 @@ func newMerger(d *Dispatcher, q *mq.Queue, c *consumer) *merger {
 	}
 	f := m.addFeed(c)
 	f.received = m.passed
-	if c.unwritten > 0 {
-		m.unwritten = []unwritten{{f, c.unwritten}}
+	if c.unwritten.Size > 0 {
+		m.unwritten = []unwritten{{f, c.unwritten.Size}}
 	}
 	c.merger, c.limit, c.deferred, c.drained = m, c.sent, nil, nil
 	return m
@@ -75,7 +75,7 @@ func (m *merger) extend(n int32) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for i := int32(len(m.feeds)); i < n && !m.stopped; i++ {
-		c := &consumer{phase: joining, info: m.info, receiver: m.receiver}
+		c := &consumer{phase: joining, info: m.info, receiver: m.receiver, reserve: m.first.reserve}
 		m.first.locked(func() { c.rank = m.first.rank }) // so all parts choose the same Sole consumer
 		if err := m.d.cfg.Directory.Reserve(c.info.Owner, c.bytes()); err != nil {
 			return err

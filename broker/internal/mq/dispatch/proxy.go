@@ -216,9 +216,7 @@ func (p *proxy) advance(stored uint64) {
 	p.stored = max(p.stored, stored)
 	for len(p.unstored) > 0 && p.unstored[0].number <= stored {
 		if c := p.consumers[p.unstored[0].consumer]; c != nil {
-			if c.window == 0 && p.d.hasRoom() {
-				c.resume()
-			}
+			c.resume(false)
 			p.retire(c)
 		}
 		p.unstored[0] = settlement{}
@@ -273,7 +271,7 @@ func (p *proxy) sweep(inUse map[*link]bool) {
 			inUse[p.link] = true
 		}
 		for _, c := range p.consumers {
-			c.resume()
+			c.resume(true)
 			if timeout > 0 {
 				c.checkTimeout(timeout)
 			}

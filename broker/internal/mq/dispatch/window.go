@@ -1,12 +1,14 @@
 package dispatch
 
 import (
+	"bytes"
+
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
 // Windows keep the usual case within the broker's memory, but their sum has no limit. So a proxy also checks each
 // delivery on arrival. When the budget is used up, a consumer may hold only twice windowMin. Stalled clients then
-// cannot block the small messages of others.
+// cannot block the small messages of others. A larger message needs a reservation (reservation.go).
 
 // window returns the window to grant in place of the wanted one.
 func (d *Dispatcher) window(wanted int) int {
@@ -26,14 +28,20 @@ func (d *Dispatcher) unwrittenLimit() int64 {
 // to the queue, as well as all that follow, which keeps their order.
 func (c *consumer) charge(deliveries []mq.Delivery) []mq.Delivery {
 	d, n := c.p.d, 0
+	c.meanSize = sizeOf(deliveries) / max(len(deliveries), 1)
 	for ; n < len(deliveries) && c.window > 0; n++ {
 		size := deliveries[n].Size
-		if !d.hasRoom() && c.unwritten+size > 2*windowMin {
+		memory := size + mq.DeliveryOverhead
+		fits := d.hasRoom() || c.unwritten.Memory+memory <= 2*windowMin
+		if !fits {
+			fits = c.useReservation(memory)
+		}
+		if !fits {
+			c.lacked = memory
 			c.grant(0)
 			break
 		}
-		c.unwritten += size
-		d.unwritten.Add(int64(size))
+		d.unwritten.Add(int64(c.unwritten.Add(1, size)))
 	}
 	if rest := deliveries[n:]; len(rest) > 0 {
 		c.unreported += sizeOf(rest)
@@ -44,6 +52,19 @@ func (c *consumer) charge(deliveries []mq.Delivery) []mq.Delivery {
 	return deliveries[:n]
 }
 
+// copyBodies keeps a message that waits for its client from holding the whole batch in which it was read or sent. It
+// does so only under a memory limit. A local volatile queue still has its messages, and they are in no batch.
+func (c *consumer) copyBodies(deliveries []mq.Delivery) {
+	if q := c.p.queue; c.reserve == nil || q.Topic == "" && q.Home == c.p.d.route.ID {
+		return
+	}
+	for _, d := range deliveries {
+		if len(d.Message.Body) < batchBytes/4 {
+			d.Message.Body = bytes.Clone(d.Message.Body)
+		}
+	}
+}
+
 // pause returns deliveries that the client has not seen. Until the queue has them back, charge also returns all that
 // follow.
 func (c *consumer) pause(unseen []mq.Delivery) {
@@ -51,16 +72,12 @@ func (c *consumer) pause(unseen []mq.Delivery) {
 	c.grant(0)
 	c.settle(mq.Return, tokensOf(unseen))
 	c.returned = c.settled
-	if c.p.d.hasRoom() {
-		c.resume()
-	}
+	c.resume(false)
 }
 
 func (c *consumer) discharge(bytes int) {
-	bytes = min(bytes, c.unwritten)
-	c.unwritten -= bytes
-	c.unreported += bytes
-	c.p.d.unwritten.Add(-int64(bytes))
+	c.unreported += min(bytes, c.unwritten.Size)
+	c.p.d.unwritten.Add(-int64(c.unwritten.Remove(bytes)))
 }
 
 // Written implements mq.Consumer.
@@ -72,17 +89,47 @@ func (c *consumer) Written(bytes int) {
 
 func (c *consumer) written(bytes int) {
 	c.discharge(bytes)
-	if c.window > 0 && c.unreported >= c.window/4 {
-		c.grant(c.p.d.window(2 * c.window))
-	} else if c.window == 0 && c.p.d.hasRoom() {
-		c.resume()
+	if r := c.reservation; r != nil && r.used && c.unwritten.Memory <= 2*windowMin {
+		c.endReservation()
+		if !c.p.d.hasRoom() { // the next message is probably as large, and would be read twice
+			c.grant(0)
+		}
 	}
+	if c.window > 0 && c.unreported >= c.window/4 {
+		c.grant(c.nextWindow(max(2*c.window, windowMin)))
+	}
+	c.resume(false)
+}
+
+// nextWindow returns the window to grant in place of the wanted one. The home counts only the sizes of messages, so
+// the window leaves room for their overhead.
+func (c *consumer) nextWindow(wanted int) int {
+	most := int64(c.p.d.window(windowMax))
+	if size := int64(c.meanSize); size > 0 {
+		most = most * size / (size + mq.DeliveryOverhead)
+	}
+	return min(wanted, int(most))
 }
 
 // resume lets a paused consumer try again, once it has written all its messages and the others are back in the queue.
-func (c *consumer) resume() {
-	if c.window == 0 && c.unwritten == 0 && c.returned <= c.p.stored {
-		c.grant(c.p.d.window(windowFirst))
+// One that can get no memory tries only in the periodic check.
+func (c *consumer) resume(periodic bool) {
+	awaitsMemory := c.reservation != nil && c.reservation.bytes == 0
+	if c.window > 0 || c.unwritten.Size > 0 || c.returned > c.p.stored || awaitsMemory {
+		return
+	}
+	if r := c.reservation; r != nil && !r.open {
+		c.openReservation(r)
+		return
+	}
+	c.endReservation()
+	fits := c.p.d.hasRoom() || c.lacked <= 2*windowMin
+	switch {
+	case fits, periodic && c.reserve == nil:
+		c.lacked = 0
+		c.grant(c.nextWindow(windowFirst))
+	case c.reserve != nil && c.phase == consuming:
+		c.awaitReservation()
 	}
 }
 

@@ -64,12 +64,13 @@ type Conn struct {
 
 // Accept starts a connection, which the caller must close. It uses stream in place of nc's socket, unless that is nil.
 func (s *Server) Accept(nc *server.Client, stream net.Conn) *Conn {
-	socket := pushconn.New(s.Server, nc,
-		pushconn.Options{Stream: stream, ErrShutdown: errShutdown, ErrSessionOver: errSessionOver})
 	c := &Conn{
-		server: s, nc: nc, socket: socket, ctx: socket.Context(), epoch: new(epoch), stored: make(chan struct{}, 1),
+		server: s, nc: nc, epoch: new(epoch), stored: make(chan struct{}, 1),
 		consumers: map[*Consumer]struct{}{}, temporaries: map[Destination]struct{}{},
 	}
+	socket := pushconn.New(s.Server, nc,
+		pushconn.Options{Stream: stream, ErrShutdown: errShutdown, ErrSessionOver: errSessionOver, Backlog: c.backlog})
+	c.socket, c.ctx = socket, socket.Context()
 	c.flushing, c.stopFlushing = context.WithCancel(socket.ClosingContext())
 	socket.StartWriter(c.drain)
 	return c

@@ -138,6 +138,9 @@ func (k *Consumer) pause() {
 // stop returns the messages that the handler has not seen.
 func (k *Consumer) stop() {
 	k.pause()
+	if k.browser != nil && k.browser.stop != nil {
+		k.browser.stop()
+	}
 	var events []event
 	k.conn.locked(func() {
 		events, k.events, k.stopped = k.events, nil, true

@@ -41,9 +41,11 @@ func (d *Delivery) Retain() (written func()) {
 	k := d.consumer
 	d.retained = true
 	k.conn.locked(func() { k.retained += d.size })
+	k.conn.socket.AwaitingClient(1)
 	return sync.OnceFunc(func() {
 		d.Message = nil
-		k.release(d.size)
+		k.conn.socket.AwaitingClient(-1)
+		k.conn.afterWrite(func() { k.release(d.size) })
 	})
 }
 

@@ -6,6 +6,9 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
+// frameOverhead is about what a protocol adds to a message, in bytes.
+const frameOverhead = 128
+
 // receiver is a Consumer as the broker sees it.
 type receiver struct{ *Consumer }
 
@@ -51,7 +54,7 @@ func (k *Consumer) schedule() {
 func (k *Consumer) pump() {
 	k.conn.locked(func() { k.pumping = false })
 	size := k.handleEvents()
-	k.conn.writeOut(flushBytes)
+	k.conn.writeOut(k.conn.flushBytes())
 	k.written(size)
 }
 
@@ -69,6 +72,7 @@ func (k *Consumer) handleEvents() (size int) {
 			e.call()
 		} else {
 			size += k.deliverAll(e.deliveries)
+			clear(e.deliveries) // the rest of the event shares the array
 		}
 	}
 	if k.browser != nil {
@@ -82,10 +86,11 @@ func (k *Consumer) handleEvents() (size int) {
 func (k *Consumer) takeEvents() (taken []event) {
 	k.conn.mu.Lock()
 	defer k.conn.mu.Unlock()
+	flushBytes := k.conn.flushBytes()
 	for size := 0; len(k.events) > 0 && size < flushBytes; {
 		e, n := &k.events[0], 0
 		for ; n < len(e.deliveries) && size < flushBytes; n++ {
-			size += e.deliveries[n].Size
+			size += e.deliveries[n].Size + frameOverhead
 		}
 		taken = append(taken, event{deliveries: e.deliveries[:n], call: e.call})
 		if e.deliveries = e.deliveries[n:]; len(e.deliveries) == 0 {

@@ -18,7 +18,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 func (c *Conn) Later(task func() error) { c.socket.Later(task) }
 
 func (c *Conn) awaitWriter() error {
-	hasRoom := func() bool { return c.backlog() <= backlogMax }
+	hasRoom := func() bool { return c.backlog() <= c.socket.BacklogLimit() }
 	if hasRoom() {
 		return nil
 	}
@@ -37,3 +37,9 @@ func (c *Conn) Hold(n int) error {
 
 // Release undoes Hold. Only the reader may call it. Close releases everything.
 func (c *Conn) Release(n int) { c.socket.Release(int64(n)) }
+
+// Expect precedes the calls of Hold for a large message of unknown size.
+func (c *Conn) Expect() error { return c.socket.Expect() }
+
+// Arrived ends Expect.
+func (c *Conn) Arrived() { c.socket.Arrived() }

@@ -254,7 +254,8 @@ func (k *Consumer) consume(need *mq.Permission, filter string) (err error) {
 		Owner: c.owner, Tag: "jms-" + strconv.FormatUint(c.serial, 10), Priority: k.Priority, Sole: k.Exclusive,
 		Prefetch: max(k.Prefetch, 0), NoAck: k.AutoAck, Exclusive: k.Durable && !k.Shared, Selector: filter, Pull: k.Pull,
 	}
-	req := mq.Consume{Queue: inVHost(k.queue), ConsumerInfo: info, Receiver: receiver{k}, Stream: k.Stream, Managed: need}
+	req := mq.Consume{Queue: inVHost(k.queue), ConsumerInfo: info, Receiver: receiver{k}, Stream: k.Stream, Managed: need,
+		Reserve: c.socket.OutputReserver()}
 	for _, topic := range k.moreTopics {
 		req.AlsoManaged = append(req.AlsoManaged, *onTopic(api.OpRead, topic.Name))
 	}

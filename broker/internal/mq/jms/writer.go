@@ -4,15 +4,13 @@ import (
 	"bytes"
 	"sync"
 	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/server/pushconn"
 )
 
 const (
-	// backlogMax is the memory of unwritten frames and waiting callbacks at which the reader pauses.
-	backlogMax = 1 << 20
 	// callbackBytes is the memory of a waiting callback.
 	callbackBytes = 128
-	// flushBytes is how much the writer collects before it writes.
-	flushBytes = 64 << 10
 	// beatMin is the shortest interval of heartbeats.
 	beatMin = 50 * time.Millisecond
 )
@@ -70,6 +68,23 @@ func (c *Conn) SetHeartbeat(send time.Duration, beat []byte, timeout time.Durati
 	c.Post(func() { c.socket.SetHeartbeat(send, func() { c.Write(beat) }) })
 }
 
+// flushBytes is how much the writer collects before it writes. No pool counts it.
+func (c *Conn) flushBytes() int {
+	if c.server.Limited() {
+		return pushconn.SmallOutput / 2
+	}
+	return 64 << 10
+}
+
+// afterWrite has the writer call f when no more than flushBytes of the frames so far are in memory.
+func (c *Conn) afterWrite(f func()) {
+	c.Post(func() {
+		c.writeOut(c.flushBytes())
+		f()
+	})
+}
+
+// backlog is the memory of the unwritten frames and the waiting callbacks.
 func (c *Conn) backlog() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -128,7 +143,7 @@ func (c *Conn) writeOut(least int) {
 	if frames.Len() > 0 {
 		c.socket.Send(frames.Bytes())
 	}
-	if frames.Reset(); frames.Cap() <= 4*flushBytes {
+	if frames.Reset(); frames.Cap() <= 4*c.flushBytes() {
 		buffers.Put(frames)
 	}
 }

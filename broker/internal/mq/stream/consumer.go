@@ -30,22 +30,27 @@ type consumer struct {
 	cursor   *cursor // belongs to the goroutine
 	meter    *rate.Meter
 
+	reserve    mq.Reserve         // may be nil
+	unreserve  context.CancelFunc // belongs to the goroutine; nil without a reservation
+	restricted bool               // belongs to the goroutine: tightUnsettled applies, and nothing reports the end of that
+
 	ctx     context.Context
 	stop    context.CancelCauseFunc // the receiver is told a cause that is a refusal
 	done    chan struct{}           // closed when the goroutine has ended
 	changed chan struct{}           // wakes the goroutine
 
-	mu                   sync.Mutex
-	info                 mq.ConsumerInfo
-	unsettled, unwritten int
-	delivered, allowed   int64
-	returned             []mq.Token
-	sent                 map[int32]offsetRange // by partition, for traces
-	drains               []func()
-	afterDrain           *int64             // the total of an Allow during a drain
-	interrupt            context.CancelFunc // ends the current fetch
-	partitions           int                // that the current fetch knows
-	ended, released      bool
+	mu                 sync.Mutex
+	info               mq.ConsumerInfo
+	unsettled          int
+	unwritten          mq.Unwritten
+	delivered, allowed int64
+	returned           []mq.Token
+	sent               map[int32]offsetRange // by partition, for traces
+	drains             []func()
+	afterDrain         *int64             // the total of an Allow during a drain
+	interrupt          context.CancelFunc // ends the current fetch
+	partitions         int                // that the current fetch knows
+	ended, released    bool
 }
 
 func newConsumer(s *Service, cursor *cursor, req mq.Consume) *consumer {
@@ -54,7 +59,7 @@ func newConsumer(s *Service, cursor *cursor, req mq.Consume) *consumer {
 	req.Active = true
 	return &consumer{service: s, queue: cursor.queue, owner: req.Owner, receiver: req.Receiver, reserved: reserved,
 		cursor: cursor, info: req.ConsumerInfo, done: make(chan struct{}), changed: make(chan struct{}, 1),
-		interrupt: func() {}}
+		interrupt: func() {}, reserve: req.Reserve}
 }
 
 func (c *consumer) run() {
@@ -68,7 +73,10 @@ func (c *consumer) run() {
 		c.stop(mq.Refuse(mq.NotFound, "the broker has failed to read the stream"))
 	}
 	c.cursor.discard()
-	c.update(func() { c.ended = true })
+	c.update(func() {
+		c.ended = true
+		c.addUnsettled(-c.unsettled)
+	})
 	c.endDrain()
 	close(c.done)
 	if cause, ok := errors.AsType[*mq.Error](context.Cause(c.ctx)); ok {
@@ -82,6 +90,9 @@ func (c *consumer) step() {
 	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
 	list, credit, room, draining := c.plan(cancel)
+	if len(list) == 0 && room > 0 {
+		c.endReservation()
+	}
 	switch {
 	case len(list) > 0:
 		mq.CountDeliveries(c.meter, rate.Delivered, list)
@@ -104,23 +115,52 @@ func (c *consumer) plan(interrupt context.CancelFunc) (list []mq.Delivery, credi
 		c.cursor.repeat(c.returned)
 		c.returned = nil
 	}
-	credit, room = c.credit(), c.service.memory.window()-c.unwritten
+	credit, room = c.credit(), c.service.memory.window()-c.unwritten.Memory
 	if c.released {
 		return nil, 0, 0, false
 	}
 	list, size := c.cursor.take(credit, room)
 	c.noteSent(list)
-	c.unsettled += len(list)
+	c.addUnsettled(len(list))
 	c.delivered += int64(len(list))
-	c.unwritten += size
-	c.service.memory.used.Add(int64(size))
+	c.service.memory.used.Add(int64(c.unwritten.Add(len(list), size)))
 	return list, credit, room, len(c.drains) > 0
+}
+
+func (c *consumer) addUnsettled(n int) {
+	c.unsettled += n
+	c.service.memory.unsettled.Add(int64(n))
+}
+
+// awaitReservation gets the memory for the message that the last fetch had to leave.
+func (c *consumer) awaitReservation() {
+	var ctx context.Context
+	ctx, c.unreserve = context.WithCancel(c.ctx)
+	reserved := c.reserve(ctx, c.cursor.lacked)
+	if reserved {
+		c.cursor.reserved = c.cursor.lacked
+	} else {
+		c.stop(nil) // the connection has ended
+	}
+}
+
+// endReservation is called when the consumer's window is open. A message that has lost its credit is read again.
+func (c *consumer) endReservation() {
+	if c.unreserve != nil {
+		c.cursor.discard()
+		c.unreserve()
+		c.unreserve, c.cursor.reserved = nil, 0
+	}
 }
 
 func (c *consumer) credit() int {
 	limit := prefetchMax
 	if c.info.Prefetch > 0 {
 		limit = min(c.info.Prefetch, prefetchMax)
+	}
+	c.restricted = c.reserve != nil && limit > tightUnsettled && c.service.memory.tooManyUnsettled()
+	if c.restricted {
+		limit = tightUnsettled
 	}
 	credit := int64(limit - c.unsettled)
 	if c.info.Pull {
@@ -132,7 +172,7 @@ func (c *consumer) credit() int {
 // idle waits for credit or room.
 func (c *consumer) idle() {
 	var stale <-chan time.Time
-	if len(c.cursor.ahead) > 0 {
+	if len(c.cursor.ahead) > 0 || c.restricted {
 		stale = time.After(aheadLifetime)
 	}
 	select {
@@ -156,14 +196,20 @@ func (c *consumer) fetch(ctx context.Context, credit int, draining bool) {
 	if draining {
 		wait = 0
 	}
+	if c.lacksMemory() {
+		c.awaitReservation()
+		ctx, wait = c.ctx, 0 // an interruption during the wait must not waste the reservation
+	}
 	switch result := c.cursor.fill(ctx, t, credit, wait); {
-	case result == advanced || ctx.Err() != nil:
+	case result == advanced || ctx.Err() != nil || c.lacksMemory():
 	case draining && result != delayed:
 		c.endDrain()
 	default:
 		wake.Pause(ctx, retryPause)
 	}
 }
+
+func (c *consumer) lacksMemory() bool { return c.cursor.lacked > 0 && c.reserve != nil }
 
 // checkTopic ends the consumer of a deleted topic, and a fetch that lacks partitions.
 func (c *consumer) checkTopic() {
@@ -193,7 +239,7 @@ func (c *consumer) Settle(verb mq.Verb, tokens ...mq.Token) {
 		c.meter.Add(rate.Acknowledged, len(tokens))
 	}
 	c.update(func() {
-		c.unsettled = max(c.unsettled-len(tokens), 0)
+		c.addUnsettled(-min(len(tokens), c.unsettled))
 		if verb == mq.Return && c.ctx.Err() == nil {
 			c.returned = append(c.returned, tokens...)
 			c.interrupt()
@@ -220,10 +266,8 @@ func (c *consumer) EndCommit(tokens []mq.Token, committed bool) {
 func (c *consumer) Written(bytes int) {
 	finished := false
 	c.update(func() {
-		bytes = min(bytes, c.unwritten)
-		c.unwritten -= bytes
-		c.service.memory.used.Add(-int64(bytes))
-		finished = c.ended && c.unwritten == 0
+		c.service.memory.used.Add(-int64(c.unwritten.Remove(bytes)))
+		finished = c.ended && c.unwritten.Size == 0
 	})
 	if finished {
 		c.service.forget(c)

@@ -31,6 +31,9 @@ type cursor struct {
 	ahead     []mq.Delivery
 	// returned has the delivered messages that the client never saw. Only these are delivered again.
 	returned map[mq.Token]struct{}
+	// lacked is the size of a message that the last fetch had no memory for, or 0. The next fetch may decode one
+	// message of up to reserved bytes beyond the budget.
+	lacked, reserved int
 }
 
 type position struct {
@@ -50,10 +53,10 @@ func (c *cursor) grow(t *metadata.Topic) {
 	}
 }
 
-// take removes up to count messages. It stops after the one that reaches room, in bytes.
+// take removes up to count messages. It stops after the one that reaches room, in bytes of memory.
 func (c *cursor) take(count, room int) (list []mq.Delivery, size int) {
 	n := 0
-	for ; n < min(count, len(c.ahead)) && size < room; n++ {
+	for ; n < min(count, len(c.ahead)) && size+n*mq.DeliveryOverhead < room; n++ {
 		d := &c.ahead[n]
 		p := c.positionOf(d.Token.Partition)
 		p.delivered = max(p.delivered, record.Offset(d.Token.Offset+1))
@@ -67,7 +70,7 @@ func (c *cursor) take(count, room int) (list []mq.Delivery, size int) {
 
 func (c *cursor) remove(n int) {
 	for _, d := range c.ahead[:n] {
-		c.service.memory.used.Add(-int64(d.Size + messageBytes))
+		c.service.memory.used.Add(-int64(d.Size + mq.DeliveryOverhead))
 	}
 	clear(c.ahead[:n])
 	c.ahead = c.ahead[n:]
@@ -114,6 +117,7 @@ const (
 // fill fetches once and decodes messages. credit is the number that the consumer can deliver now.
 func (c *cursor) fill(ctx context.Context, t *metadata.Topic, credit int, wait time.Duration) outcome {
 	c.grow(t)
+	c.lacked = 0
 	req := api.FetchRequest{MaxBytes: fetchBytes, MaxWait: wait, Isolation: record.ReadCommitted}
 	for _, i := range rand.Perm(len(c.positions)) { // so that a backlog in one partition starves no other
 		p := c.positions[i]
@@ -204,12 +208,16 @@ func (d *decoder) add(r *record.Record, p *position) error {
 	m := d.message(r, p.partition)
 	if size := m.Size(); d.wants(m) {
 		if size > tightBytes && d.service.memory.full() {
-			return errEnough
+			if size > d.reserved {
+				d.lacked = max(d.lacked, size)
+				return errEnough
+			}
+			d.reserved = 0
 		}
 		m.Body = bytes.Clone(m.Body)
 		d.ahead = append(d.ahead, mq.Delivery{Token: token, Message: m, Count: 1, Size: size, Stream: true})
-		d.service.memory.used.Add(int64(size + messageBytes))
-		d.room -= size + messageBytes
+		d.service.memory.used.Add(int64(size + mq.DeliveryOverhead))
+		d.room -= size + mq.DeliveryOverhead
 		d.count--
 	}
 	p.next = r.Offset + 1

@@ -16,8 +16,10 @@ const (
 	windowBytes = 256 << 10
 	// tightBytes replaces both while half of the budget is in use.
 	tightBytes = 32 << 10
-	// messageBytes is the memory of a decoded message besides its mq.Message.Size.
-	messageBytes = 512
+	// unsettledBytes is what a front end keeps of a written message until it is settled. While those of all consumers
+	// exceed the budget of a broker with a memory limit, each consumer may have tightUnsettled.
+	unsettledBytes = 256
+	tightUnsettled = 100
 	// aheadLifetime is how long a consumer that cannot deliver keeps what it has decoded.
 	aheadLifetime = 5 * time.Second
 	// consumerBytes is charged to the connection for a consumer's goroutine, and partitionBytes for each position.
@@ -26,12 +28,14 @@ const (
 )
 
 // memory is the budget of one broker's stream consumers. When it is used up, they decode only small messages, so
-// stalled clients cannot stop all others.
+// stalled clients cannot stop all others. A larger message then needs mq.Consume.Reserve.
 type memory struct {
-	limit int64
-	claim *pool.Claim
-	used  atomic.Int64  // by messages that are decoded and not yet written
-	reads chan struct{} // has an element for each fetch whose batches are in memory
+	limit          int64
+	claim          *pool.Claim
+	unsettledClaim *pool.Claim
+	used           atomic.Int64  // by messages that are decoded and not yet written
+	unsettled      atomic.Int64  // the number of messages
+	reads          chan struct{} // has an element for each fetch whose batches are in memory
 }
 
 func newMemory(broker int64, total *pool.Total) *memory {
@@ -41,6 +45,7 @@ func newMemory(broker int64, total *pool.Total) *memory {
 	limit := min(max(broker/32, 8<<20), 128<<20)
 	m := &memory{limit: limit, reads: make(chan struct{}, limit/(2<<20))}
 	m.claim = total.Join(pool.Buffer, m.used.Load)
+	m.unsettledClaim = total.Join(pool.State, m.unsettledUsed)
 	return m
 }
 
@@ -49,6 +54,13 @@ func (m *memory) allowed() int64 { return m.claim.Limit(m.limit, m.used.Load()) 
 func (m *memory) tight() bool { return m.used.Load() > m.allowed()/2 }
 
 func (m *memory) full() bool { return m.used.Load() >= m.allowed() }
+
+func (m *memory) unsettledUsed() int64 { return m.unsettled.Load() * unsettledBytes }
+
+func (m *memory) tooManyUnsettled() bool {
+	used := m.unsettledUsed()
+	return used >= m.unsettledClaim.Limit(m.limit, used)
+}
 
 func (m *memory) window() int {
 	if m.tight() {
@@ -59,7 +71,8 @@ func (m *memory) window() int {
 
 // Pools describes the budget.
 func (s *Service) Pools() []pool.Usage {
-	return []pool.Usage{{Name: "amqp_stream_messages", Used: s.memory.used.Load(), Limit: s.memory.limit}}
+	return []pool.Usage{{Name: "amqp_stream_messages", Used: s.memory.used.Load(), Limit: s.memory.limit},
+		{Name: "amqp_stream_unsettled", Used: s.memory.unsettledUsed(), Limit: s.memory.limit}}
 }
 
 // gate is the memlimit.Gate of one fetch. A fetch that has read batches keeps its place in memory.reads until close.

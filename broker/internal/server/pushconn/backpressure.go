@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
@@ -22,6 +23,10 @@ func (e LimitError) Error() string {
 // Hold waits until n more bytes of the client's input may be in memory. It fails with a LimitError, or with
 // server.ErrNoMemory.
 func (c *Conn) Hold(n int64) error {
+	if n <= c.spare {
+		c.spare -= n
+		return nil
+	}
 	if !c.onShare {
 		c.onShare = c.memory.UseShareOf(c.Principal())
 	}
@@ -31,8 +36,43 @@ func (c *Conn) Hold(n int64) error {
 	return c.memory.Hold(c.ctx, n, c.ReportBlocked)
 }
 
+// Held is the sum of Hold that is not released.
+func (c *Conn) Held() int64 { return c.memory.Held() }
+
 // Release undoes Hold. It does nothing after End, which releases everything.
-func (c *Conn) Release(n int64) { c.memory.Release(min(n, c.memory.Held())) }
+func (c *Conn) Release(n int64) {
+	if c.expecting {
+		c.spare += n
+		return
+	}
+	c.memory.Release(min(n, c.memory.Held()))
+}
+
+// expectedBytes has room for a message of the default maximum size, and for a frame.
+const expectedBytes = 1<<20 + 256<<10
+
+// Expect precedes the parts of a large message whose size the client has not announced. On a limited server, it holds
+// the memory for the following calls of Hold at once. Otherwise many such messages could fill the budget with their
+// first parts, and wait for one another.
+func (c *Conn) Expect() error {
+	if c.expecting || !c.server.Limited() || c.Principal() == (api.Principal{}) || c.Held() > expectedBytes {
+		return nil
+	}
+	err := c.Hold(expectedBytes)
+	if err == nil {
+		c.expecting, c.spare = true, expectedBytes
+	}
+	return err
+}
+
+// Arrived releases what Hold has not used of Expect.
+func (c *Conn) Arrived() {
+	if c.expecting {
+		spare := c.spare
+		c.expecting, c.spare = false, 0
+		c.Release(spare)
+	}
+}
 
 // ReportBlocked records why the client's input has to wait, or with an empty reason the end of one such wait. Hold
 // calls it by itself. Any goroutine may call it.

@@ -41,6 +41,8 @@ type Options struct {
 	ErrShutdown, ErrSessionOver error
 	// OnBlocked gets each reason of ReportBlocked that changes the result of Blocked. It may be nil.
 	OnBlocked func(reason string)
+	// Backlog returns the memory of the replies that wait for the writer. Only BacklogLimit needs it.
+	Backlog func() int
 }
 
 // Conn is a client's connection. mu guards the tasks, and nothing is called while it is held.
@@ -58,7 +60,9 @@ type Conn struct {
 	extended        bool          // the limit has been extended since the last input; see missedSilence
 	closing         bool          // reads ignore interruptions
 	memory          server.Holding
-	onShare         bool // memory uses the share of the session's user
+	onShare         bool  // memory uses the share of the session's user
+	expecting       bool  // see Expect
+	spare           int64 // the part of memory that Hold has yet to use
 	unwatch         func()
 	ignoreShutdown  func() bool
 
@@ -67,6 +71,7 @@ type Conn struct {
 	waits       atomic.Int32  // see ReportBlocked
 	progress    chan struct{} // wakes the reader in Await
 	writer      writer
+	output      output
 
 	blocking sync.Mutex // keeps the calls of OnBlocked in order
 

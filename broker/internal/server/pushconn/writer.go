@@ -25,6 +25,7 @@ func (c *Conn) StartWriter(drain func() (last bool)) {
 	w := &c.writer
 	w.running.Go(func() {
 		for last := false; !last; last = drain() {
+			c.checkBacklog()
 			select {
 			case <-w.ticks:
 				w.beat()
@@ -53,6 +54,8 @@ func (c *Conn) Send(b []byte) {
 		return
 	}
 	c.setWriteDeadline()
+	c.AwaitingClient(1)
+	defer c.AwaitingClient(-1)
 	if _, err := c.opts.Stream.Write(b); err != nil {
 		c.FailWrites(err)
 	}
@@ -64,6 +67,8 @@ func (c *Conn) SendBuffers(buffers net.Buffers) {
 		return
 	}
 	c.setWriteDeadline()
+	c.AwaitingClient(1)
+	defer c.AwaitingClient(-1)
 	if err := server.WriteBuffers(c.opts.Stream, buffers); err != nil {
 		c.FailWrites(err)
 	}
