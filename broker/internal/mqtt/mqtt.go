@@ -194,7 +194,8 @@ type Session interface {
 	// Unsubscribe reports for each filter whether the session had it.
 	Unsubscribe(ctx context.Context, filters []string) ([]bool, error)
 	// Next returns packets to send, in order. Call it after CONNACK and after each Wake, until it returns none. It may
-	// wait for a quorum, but never for a message. An error ends the connection.
+	// wait for a quorum, but never for a message. An error ends the connection. If ctx has a memlimit.Gate, Next enters
+	// it only for a message above SmallBatch, and otherwise returns no more than that.
 	Next(ctx context.Context) ([]Delivery, error)
 	// DeliveredQoS returns the QoS of the unfinished delivery with a packet ID, or 0.
 	DeliveredQoS(packetID uint16) byte
@@ -205,3 +206,9 @@ type Session interface {
 	// Close must be called once. It does not block, and earlier publications still complete.
 	Close(Disconnect)
 }
+
+// SmallBatch is the memory of the deliveries that a connection may send without a reservation.
+const SmallBatch = 16 << 10
+
+// ErrNoMemory says that a message above SmallBatch got no reservation in time. The client should connect again.
+var ErrNoMemory error = api.Errorf(api.CodeThrottled, "the broker is temporarily short of memory for large messages")

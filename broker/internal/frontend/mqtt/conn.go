@@ -37,7 +37,7 @@ type conn struct {
 	ending mqtt.Disconnect
 
 	// This belongs to the task delivering.
-	smallBatches bool // the last batch was small
+	largeBatches bool // the server is limited, and the last batch was large
 
 	subscribing sync.Mutex // keeps a subscription's messages behind its SUBACK
 	writing     sync.Mutex

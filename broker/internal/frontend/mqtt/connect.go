@@ -112,7 +112,8 @@ func (c *conn) openSession(req mqtt.ConnectRequest) error {
 		if c.session, err = mqtt.Connect(ctx, c.broker, req); err == nil {
 			server.Introduce(c.nc.Conn, server.Introduction{ClientID: req.ClientID, Software: "MQTT",
 				Version:    c.version.String(),
-				Disconnect: func(reason string) { c.Abort(packet.AdministrativeAction.Errorf("%s", reason)) }})
+				Disconnect: func(reason string) { c.Abort(packet.AdministrativeAction.Errorf("%s", reason)) },
+				Overloaded: func(string) { c.Abort(server.ErrNoMemory) }})
 		}
 		return err
 	})

@@ -4,7 +4,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
-	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 func (c *conn) wake() { c.locked(func() { c.schedule(&c.delivering) }) }
@@ -22,18 +21,17 @@ func (c *conn) deliver() error {
 	return nil
 }
 
-// deliverBatch reserves memory before Next only if a large batch is likely. Next can wait for a quorum, and the few
-// reservations of a limited broker would slow down a small message to many devices.
+// deliverBatch reserves memory before Next only if a large batch is likely, and does not wait for it. The session waits
+// when it has a large message, so small ones never wait behind stalled clients.
 func (c *conn) deliverBatch() (more bool, err error) {
 	ctx, memory := c.server.Deliveries.Begin(c.ctx, 0)
 	defer memory.Close()
 	memory.ChargeTo(c.Principal())
-	if memory != nil && !c.smallBatches {
-		reserved := memory.Enter(c.ctx, server.StallTimeout)
-		if !reserved {
-			return false, server.ErrNoMemory
+	if c.largeBatches {
+		reserved := memory.TryEnter()
+		if reserved {
+			ctx = c.ctx // the session need not reserve again
 		}
-		ctx = c.ctx // the session need not reserve again
 	}
 	batch, err := c.session.Next(ctx)
 	if err != nil || len(batch) == 0 {
@@ -41,10 +39,7 @@ func (c *conn) deliverBatch() (more bool, err error) {
 	}
 	if memory != nil {
 		bytes := batchBytes(batch)
-		c.smallBatches = bytes <= server.SmallRequest
-		if !memory.Reserved() && !c.smallBatches && !memory.Enter(c.ctx, server.StallTimeout) {
-			return false, server.ErrNoMemory
-		}
+		c.largeBatches = bytes > mqtt.SmallBatch/2
 		memory.Leave(bytes)
 	}
 	c.subscribing.Lock()
@@ -56,7 +51,7 @@ func (c *conn) deliverBatch() (more bool, err error) {
 func batchBytes(batch []mqtt.Delivery) (n int64) {
 	for _, d := range batch {
 		if d.Message != nil {
-			n += int64(d.Message.Size())
+			n += int64(d.Message.Size()) + messageOverhead
 		}
 	}
 	return n

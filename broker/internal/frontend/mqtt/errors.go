@@ -7,6 +7,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // reasonStringMax is in bytes.
@@ -72,6 +73,10 @@ func isOutage(err error) bool {
 	return reason == packet.ServerShuttingDown || reason == packet.ServerBusy && err != mqtt.ErrMirrored
 }
 
+// lacksMemory reports whether a connection ends because the broker is short of memory. The client then gets no
+// DISCONNECT: libmosquitto 2.0.11 does not reconnect after one, even with the reason "server busy".
+func lacksMemory(err error) bool { return err == server.ErrNoMemory || err == mqtt.ErrNoMemory }
+
 // sendRefusal tells the client why its connection ends, as far as its version can.
 func (c *conn) sendRefusal(err error) {
 	p := &packet.Packet{Type: packet.Disconnect, Reason: reasonOf(err)}
@@ -79,6 +84,8 @@ func (c *conn) sendRefusal(err error) {
 		p.Type = packet.ConnAck
 	}
 	switch {
+	case c.session != nil && lacksMemory(err):
+		return
 	case c.version == packet.V5 && c.session == nil && isOutage(err):
 		return
 	case c.version == packet.V5, p.Reason == packet.UnsupportedProtocolVersion && c.session == nil:

@@ -22,6 +22,9 @@ type Item struct {
 	QoS             byte
 	Retain          bool
 	SubscriptionIDs []uint32
+	// Omitted is the size of a message that the budget had no room for, or 0. Message then has only its QoS and its
+	// retain flag, and the subscriber's owner reads it when it can be sent.
+	Omitted int
 }
 
 // Add applies the options of a matching subscription.
@@ -170,9 +173,14 @@ func (s *Subscriber) offer(c *cursor, sub *mqtt.Subscription, m *mqtt.Message, a
 		c.leave()
 		c.from, s.stopped = at.Offset, append(s.stopped, c)
 	default:
-		s.queue = append(s.queue, Item{Message: m, Ref: at})
+		it := Item{Message: m, Ref: at}
+		if size := state.MessageBytes(m); size > shortQueueBytes && s.limit() == shortQueueBytes {
+			it.Message, it.Omitted = &mqtt.Message{QoS: m.QoS, Retain: m.Retain}, size
+		}
+		s.queue = append(s.queue, it)
 		s.queue[last+1].Add(sub)
-		if s.grow(state.MessageBytes(m)); last < 0 {
+		s.grow(state.MessageBytes(it.Message))
+		if last < 0 {
 			s.start.Wake()
 		}
 	}
@@ -194,6 +202,17 @@ func (s *Subscriber) Take(accept func(*Item) bool) {
 			c.feed.place(c)
 		}
 		s.stopped = nil
+	}
+}
+
+// Restore gives the first item its omitted message, which is nil if the log no longer has it.
+func (s *Subscriber) Restore(at state.Ref, m *mqtt.Message) {
+	s.hub.mu.Lock()
+	defer s.hub.mu.Unlock()
+	if len(s.queue) > 0 && s.queue[0].Ref == at {
+		it := &s.queue[0]
+		s.grow(state.MessageBytes(m) - state.MessageBytes(it.Message))
+		it.Message, it.Omitted = m, 0
 	}
 }
 

@@ -2,23 +2,13 @@ package sessions
 
 import (
 	"context"
-	"time"
 
-	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/fanout"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
 )
 
-// A session gets its own copy of each retained message, which waits until the client takes it. The copies count in the
-// budget of the subscribers' queues. A message that does not fit is deferred: the session keeps only its place, and
-// pauses its lookups. It loads the message again when the client's window is open and the front end has the memory to
-// send it. The retained messages that a resumed session sends again are deferred from the start.
-
-// memoryWait is how long a deferred message waits for the front end's memory.
-const memoryWait = 30 * time.Second
-
-var errNoMemory = api.Errorf(api.CodeThrottled, "the broker is temporarily short of memory for retained messages")
+// A session gets its own copy of each retained message, which waits until the client takes it. While one is deferred
+// (session_memory.go), the session pauses its lookups.
 
 // loadRetained fetches retained messages until enough of them wait.
 func (x *session) loadRetained(ctx context.Context) error {
@@ -75,7 +65,8 @@ func (x *session) addRetained(l *lookup, page state.Page) {
 		}
 		o := x.queueRetained(l, r)
 		if !x.subscriber.MayHold() {
-			x.deferRetained(o)
+			x.omit(o)
+			x.deferred = o
 		}
 	}
 	l.from = page.Next
@@ -89,43 +80,6 @@ func (x *session) queueRetained(l *lookup, r *state.Retained) *outgoing {
 		loaded: true}
 	o.Add(&l.Subscription.Subscription)
 	x.first = append(x.first, o)
-	x.countRetained(state.MessageBytes(r.Message))
+	x.hold(o)
 	return o
-}
-
-func (x *session) countRetained(bytes int) {
-	x.retainedBytes += bytes
-	x.subscriber.Hold(bytes)
-}
-
-func (x *session) deferRetained(o *outgoing) {
-	x.countRetained(-state.MessageBytes(o.Message))
-	o.Message = nil
-	o.loaded = false
-	x.deferred = o
-}
-
-func (o *outgoing) isDeferred() bool { return !o.loaded && o.retainedTopic != "" }
-
-// loadDeferred loads a deferred message, which the next round delivers.
-func (x *session) loadDeferred(ctx context.Context, o *outgoing) error {
-	reserved := memlimit.GateOf(ctx).Enter(ctx, memoryWait)
-	if !reserved {
-		return errNoMemory
-	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	m, err := x.read(ctx, o)
-	if err != nil {
-		return err
-	}
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	o.Message = m
-	o.loaded = true
-	if o == x.deferred {
-		x.deferred = nil
-		x.countRetained(state.MessageBytes(m))
-	}
-	return nil
 }

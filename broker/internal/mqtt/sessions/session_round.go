@@ -15,6 +15,8 @@ type round struct {
 	unloaded bool      // more could be sent after a load
 	due      *outgoing // a deferred message, if it is the next one and the window is open
 
+	small          bool // the front end has reserved no memory, so the round ends at mqtt.SmallBatch
+	lacksMemory    bool // more could be sent if the round were not small
 	waitsForWindow bool // more could be sent if the session were not throttled
 
 	progress   state.Progress
@@ -63,6 +65,10 @@ func (r *round) collect() error {
 }
 
 func (r *round) takeLive(it *fanout.Item) bool {
+	if it.Omitted > 0 {
+		r.noteDeferred(&outgoing{Item: *it, live: true})
+		return false
+	}
 	if !r.take(&outgoing{Item: *it}) {
 		return false
 	}
@@ -79,21 +85,29 @@ func (r *round) drain(queue *[]*outgoing) {
 	for ; len(*queue) > 0; (*queue)[0], *queue = nil, (*queue)[1:] {
 		o := (*queue)[0]
 		if o.isDeferred() {
-			if r.windowClosed(o) {
-				r.noteWait(o)
-				return
-			}
-			r.due = o
+			r.noteDeferred(o)
+			return
 		}
 		r.unloaded = r.unloaded || !o.loaded
 		if !o.loaded || !r.take(o) {
 			return
 		}
-		if o.retainedTopic != "" && o.repeats == nil {
-			r.countRetained(-state.MessageBytes(o.Message))
-		}
+		r.setHeld(o, 0)
 	}
 	*queue = nil
+}
+
+// noteDeferred records what a deferred message, which is the next of its queue, waits for.
+func (r *round) noteDeferred(o *outgoing) {
+	mayBeLarge := o.Omitted == 0 || o.Omitted > mqtt.SmallBatch
+	switch {
+	case r.windowClosed(o):
+		r.noteWait(o)
+	case r.small && mayBeLarge:
+		r.lacksMemory = true
+	case r.due == nil:
+		r.due, r.unloaded = o, true
+	}
 }
 
 // take delivers or discards a message. It returns false if the message has to wait.
@@ -111,10 +125,13 @@ func (r *round) take(o *outgoing) bool {
 		} else {
 			r.link.submit(r.conn, &state.Decline{Share: state.Share{Group: o.group, Ref: o.Ref}}, nil)
 		}
-	case r.bytes >= roundBytes:
+	case r.bytes >= roundBytes, r.lacksMemory, r.due != nil: // a large message does not lose its turn to another queue
 		return false
 	case r.windowClosed(o):
 		r.noteWait(o)
+		return false
+	case r.small && r.bytes+state.MessageBytes(m) > mqtt.SmallBatch:
+		r.lacksMemory = true
 		return false
 	default:
 		r.deliver(o)

@@ -80,6 +80,8 @@ type outgoing struct {
 	fanout.Item
 	loaded        bool // Message stays nil if it no longer exists
 	statistic     bool
+	live          bool // it stands for the first item of the subscriber's queue
+	held          int  // bytes that are counted in the budget
 	retainedTopic string
 	repeats       *flight
 	group         uint64
@@ -141,8 +143,9 @@ func (x *session) assign(e state.Event) {
 }
 
 func (x *session) Next(ctx context.Context) ([]mqtt.Delivery, error) {
+	small := needsReservation(ctx)
 	for {
-		r := round{session: x, nowMs: x.service.Believed().UnixMilli()}
+		r := round{session: x, nowMs: x.service.Believed().UnixMilli(), small: small}
 		if err := r.collect(); err != nil {
 			return nil, err
 		}
@@ -154,6 +157,14 @@ func (x *session) Next(ctx context.Context) ([]mqtt.Delivery, error) {
 			if opened := x.setWindow(progress); opened && r.waitsForWindow {
 				x.req.Wake()
 			}
+		}
+		if len(r.out) == 0 && r.lacksMemory {
+			reserved := memlimit.GateOf(ctx).Enter(ctx, memoryWait)
+			if !reserved {
+				return nil, mqtt.ErrNoMemory
+			}
+			small = false
+			continue
 		}
 		if len(r.out) > 0 || !r.unloaded {
 			return r.out, nil
@@ -183,9 +194,9 @@ func (x *session) load(ctx context.Context, due *outgoing) error {
 			if err != nil {
 				return err
 			}
-			o.Message, o.loaded = m, true
-			if m != nil && o.group != 0 {
-				o.Add(&o.options)
+			room := x.keep(o, m)
+			if !room {
+				break
 			}
 		}
 		bytes += state.MessageBytes(o.Message)
@@ -197,7 +208,7 @@ func (x *session) load(ctx context.Context, due *outgoing) error {
 }
 
 func (x *session) read(ctx context.Context, o *outgoing) (*mqtt.Message, error) {
-	ctx = memlimit.WithGate(ctx, nil) // the gate is only for loadDeferred: a read must not wait while it holds the cache
+	ctx = memlimit.WithGate(ctx, nil) // the gate is only for Next: a read must not wait while it holds the cache
 	if o.retainedTopic != "" {
 		var page state.Page
 		err := x.service.inQuerySlot(ctx, func() (err error) {
