@@ -122,7 +122,12 @@ type Delivery struct {
 	Entries               []Entry
 	Epoch                 uint64
 	Bytes                 int
+	// Memory is what the entries keep in memory, which includes their neighbours in the log.
+	Memory int
 }
+
+// SmallDelivery is the memory of a Delivery that needs no reservation.
+const SmallDelivery = 16 << 10
 
 // LastID describes the last message of a partition.
 type LastID struct {
@@ -135,6 +140,7 @@ type LastID struct {
 // Consumer is attached to a subscription. One goroutine calls Next, and any may call the other methods.
 type Consumer interface {
 	// Next waits for something to send. An error other than that of ctx is final; the caller must still call Close.
+	// If the broker is short of memory, it enters the memlimit.Gate of ctx before it reads more than SmallDelivery.
 	Next(ctx context.Context) (Delivery, error)
 	// Flow adds permits, which count messages.
 	Flow(permits uint32)

@@ -13,8 +13,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
-// writeBytes is how much a consumer encodes before it writes.
-const writeBytes = 256 << 10
+// writeBytes is how much a consumer encodes before it writes, and limitedWriteBytes under a memory limit.
+const writeBytes, limitedWriteBytes = 256 << 10, 16 << 10
 
 // consumer is a client's consumer of one partition. stop ends its goroutine, which closes done after its last frame.
 type consumer struct {
@@ -150,19 +150,19 @@ func (k *consumer) finish() {
 
 func (k *consumer) deliver() error {
 	c := k.conn
-	d, err := k.Next(k.ctx)
+	ctx, memory := c.server.Deliveries.Begin(k.ctx, 0)
+	defer memory.Close()
+	memory.ChargeTo(c.caller.Principal)
+	d, err := k.Next(ctx)
 	if err != nil {
 		return err
 	}
 	size := 2 * min(d.Bytes+64*len(d.Entries), writeBytes)
-	_, memory := c.server.Deliveries.Begin(k.ctx, d.Bytes+size)
-	defer memory.Close()
-	memory.ChargeTo(c.caller.Principal)
 	if memory != nil {
-		if !memory.Enter(k.ctx, server.StallTimeout) {
-			return server.ErrNoMemory
+		size = min(size, 2*limitedWriteBytes)
+		if err := k.reserve(memory, &d); err != nil {
+			return err
 		}
-		memory.Leave(int64(d.Bytes + size))
 	}
 	defer memory.Sending(c.nc)()
 	if d.ActiveChanged {
@@ -178,11 +178,40 @@ func (k *consumer) deliver() error {
 		e := &d.Entries[i]
 		m.ID, m.Redeliveries, m.AckSet = k.messageID(e.ID), e.Redeliveries, e.AckSet
 		out = k.appendEntry(out, m, e)
-		if len(out) >= writeBytes || i == len(d.Entries)-1 {
+		if len(out) >= max(size/2, limitedWriteBytes) || i == len(d.Entries)-1 {
 			c.write(out)
 			out = out[:0]
 		}
 	}
+	return nil
+}
+
+// reserve gets the memory for the encoded copy of a large entry, unless Next has reserved some. The subscription counts
+// the entries themselves.
+func (k *consumer) reserve(memory *server.Delivery, d *pulsar.Delivery) error {
+	if memory.Reserved() {
+		memory.Leave(int64(d.Memory))
+		return nil
+	}
+	largest := 0
+	for i := range d.Entries {
+		size := 0
+		for _, r := range d.Entries[i].Records {
+			size += len(r.Key) + len(r.Value)
+			for _, h := range r.Headers {
+				size += len(h.Key) + len(h.Value)
+			}
+		}
+		largest = max(largest, size)
+	}
+	if largest <= pulsar.SmallDelivery {
+		return nil
+	}
+	reserved := memory.Enter(k.ctx, server.StallTimeout)
+	if !reserved {
+		return server.ErrNoMemory
+	}
+	memory.Leave(int64(largest))
 	return nil
 }
 

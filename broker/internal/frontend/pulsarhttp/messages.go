@@ -2,6 +2,7 @@ package pulsarhttp
 
 import (
 	"cmp"
+	"context"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
@@ -84,8 +85,26 @@ func (q *request) peeked(t *admin.Topic, s pulsar.Stats) (pulsar.SubscriptionSta
 	return q.subscription(s)
 }
 
-// entry returns the entry that spans an offset. The caller has waited for the quota.
+// entry returns the entry that spans an offset, and holds its memory until the request ends. The caller has waited for
+// the quota.
 func (q *request) entry(t *admin.Topic, at record.Offset) (any, error) {
+	_, memory := q.deliveries.Begin(q.ctx, 0)
+	if memory == nil {
+		return q.readEntry(t, at)
+	}
+	reserved := memory.Enter(q.ctx, requestTimeout)
+	if !reserved {
+		return nil, server.ErrNoMemory
+	}
+	defer context.AfterFunc(q.Context(), memory.Close)
+	result, err := q.readEntry(t, at)
+	r, _ := result.(reply) // it is empty after an error
+	memory.Leave(int64(len(r.body)))
+	context.AfterFunc(q.Context(), memory.Sending(server.ConnOf(q.Request)))
+	return result, err
+}
+
+func (q *request) readEntry(t *admin.Topic, at record.Offset) (any, error) {
 	read, err := q.broker.FetchAnywhere(q.ctx, api.FetchAnywhereRequest{TopicPartition: t.TopicPartition, Offset: at,
 		MaxBytes: 1, Isolation: record.ReadCommitted})
 	if err = cmp.Or(err, read.Err); err != nil {

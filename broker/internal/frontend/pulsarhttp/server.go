@@ -32,13 +32,14 @@ var Protocol = &server.Protocol{
 }
 
 type endpoint struct {
-	host   server.Host
-	admin  *admin.Service
-	router *rest.Router[route]
+	host       server.Host
+	deliveries *server.Deliveries
+	admin      *admin.Service
+	router     *rest.Router[route]
 }
 
 func start(front *server.Server, h server.Host) error {
-	s := &endpoint{host: h, admin: admin.New(front, h), router: newRouter()}
+	s := &endpoint{host: h, deliveries: front.Deliveries, admin: admin.New(front, h), router: newRouter()}
 	return rest.Handle(front, h, rest.API{
 		Listener: listener, Slots: slots, ResponseBytes: bodyBytesMax, Route: s.route, Respond: respond,
 	})

@@ -34,6 +34,9 @@ type consumer struct {
 	counters pulsar.Counters
 	meter    rate.Meter
 
+	sending     []*window // those of the last result of Next
+	reservation reservation
+
 	announce bool // Next must report whether the consumer is active
 	idle     bool // Next waits
 	starved  bool // the dispatcher waits for Next
@@ -45,8 +48,9 @@ type outbox struct {
 	entries  []pulsar.Entry
 	messages int64
 	bytes    int
+	round    uint64 // subscription.rounds at the last entry
 	// An entry keeps its whole window in memory. before is the memory without the last window.
-	last           *window
+	windows        []*window
 	memory, before int64
 }
 
@@ -59,9 +63,10 @@ func (c *consumer) available() bool {
 	if c.permits <= 0 || c.blocked() {
 		return false
 	}
-	broker := c.sub.leader.service
-	room := c.outbox.before < outboxBytes && broker.outboxes.Load() < broker.outboxesLimit() ||
-		c.idle && c.outbox.before == 0
+	room := c.outbox.before < outboxBytes
+	if c.sub.leader.service.tight() || c.reservation == reserving {
+		room = c.mayExceedBudget()
+	}
 	c.starved = c.starved || !room
 	return room
 }
@@ -71,12 +76,14 @@ func (c *consumer) send(w *window, e pulsar.Entry, redeliveries uint32) (message
 	s, o := c.sub, &c.outbox
 	messages, e.AckSet = c.pending(&e)
 	e.Redeliveries = redeliveries
-	if o.last != w {
-		o.last, o.before, o.memory = w, o.memory, o.memory+w.memory
-		s.leader.service.outboxes.Add(w.memory)
+	if len(o.windows) == 0 || o.windows[len(o.windows)-1] != w {
+		o.windows, o.before, o.memory = append(o.windows, w), o.memory, o.memory+w.memory
+		s.leader.service.hold(w)
+		o.entries = slices.Grow(o.entries, int(min(max(c.permits, 0), int64(len(w.after(e.ID))/len(s.consumers)))))
 		wake.Up(c.news)
 	}
 	o.entries, o.messages, o.bytes = append(o.entries, e), o.messages+messages, o.bytes+sizeOf(e.Records)
+	o.round = s.rounds
 	s.sequence++
 	c.permits, c.served = c.permits-messages, s.sequence
 	return messages
@@ -84,17 +91,29 @@ func (c *consumer) send(w *window, e pulsar.Entry, redeliveries uint32) (message
 
 func (c *consumer) takeOutbox() (o outbox) {
 	o, c.outbox = c.outbox, outbox{}
-	c.sub.leader.service.outboxes.Add(-o.memory)
 	return o
 }
 
 // recall empties the outbox. The client has not seen its entries, and so keeps the permits.
-func (c *consumer) recall() { c.permits += c.takeOutbox().messages }
+func (c *consumer) recall() {
+	o := c.takeOutbox()
+	c.permits += o.messages
+	c.sub.leader.service.drop(o.windows...)
+}
+
+// setSending replaces the windows that the front end has.
+func (c *consumer) setSending(windows []*window) {
+	c.sub.leader.service.drop(c.sending...)
+	c.sending = windows
+}
 
 func (c *consumer) Next(ctx context.Context) (pulsar.Delivery, error) {
 	for {
 		if d, err := c.poll(); err != nil || d.ActiveChanged || len(d.Entries) > 0 {
 			return d, err
+		}
+		if err := c.followReservation(ctx); err != nil {
+			return pulsar.Delivery{}, err
 		}
 		select {
 		case <-c.news:
@@ -114,8 +133,12 @@ func (c *consumer) poll() (pulsar.Delivery, error) {
 		return pulsar.Delivery{}, pulsar.ErrClosed
 	}
 	o := c.takeOutbox()
+	c.setSending(o.windows)
+	if len(o.entries) > 0 || c.announce {
+		c.reservation = unreserved
+	}
 	d := pulsar.Delivery{ActiveChanged: c.announce, Active: s.active == c, Entries: o.entries, Epoch: c.epoch,
-		Bytes: o.bytes}
+		Bytes: o.bytes, Memory: int(o.memory)}
 	if c.starved {
 		wake.Up(s.news)
 	}
@@ -198,6 +221,7 @@ func (c *consumer) Close() {
 	s := c.sub
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	c.setSending(nil)
 	if !c.closed {
 		c.end()
 		s.consumers = slices.DeleteFunc(s.consumers, func(other *consumer) bool { return other == c })

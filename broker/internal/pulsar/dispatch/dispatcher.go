@@ -44,6 +44,7 @@ func (s *subscription) dispatch() {
 	timer := time.NewTimer(idleAfter)
 	defer timer.Stop()
 	var replay, head, page *window
+	defer func() { l.service.drop(replay, head, page) }()
 	for !l.term.Over() {
 		p := s.round(windows{replay, head, page}, l.moment())
 		if p.stop {
@@ -51,16 +52,20 @@ func (s *subscription) dispatch() {
 		}
 		var replayErr, headErr, pageErr error
 		if p.replay >= 0 {
-			replay, replayErr = l.read(ctx, p.replay, replayBytes)
+			l.service.drop(replay)
+			replay, replayErr = l.readHeld(ctx, p.replay, replayBytes)
 		}
+		l.service.drop(page)
 		page = nil
 		if p.page >= 0 {
-			page, pageErr = l.read(ctx, p.page, readBytes)
+			page, pageErr = l.readHeld(ctx, p.page, readBytes)
 		}
 		if p.head >= 0 {
-			head, headErr = l.read(ctx, p.head, readBytes)
+			l.service.drop(head)
+			head, headErr = l.readHeld(ctx, p.head, readBytes)
 		}
 		if err := cmp.Or(replayErr, headErr, pageErr); err != nil {
+			s.locked(s.endReservations)
 			if wake.Pause(ctx, idleAfter) {
 				l.service.route.Logger.Warn("a Pulsar subscription cannot read; will retry", "partition", l.tp,
 					"subscription", s.name, "error", err)
@@ -70,10 +75,15 @@ func (s *subscription) dispatch() {
 		if replay.covers(p.replay) || head.covers(p.head) || page.covers(p.page) {
 			continue
 		}
+		if l.service.tight() && (replay.large() || head.large()) {
+			l.service.drop(replay, head)
+			replay, head = nil, nil
+		}
 		if p.wait > 0 || replay != nil || head != nil && len(head.entries) > 0 {
 			timer.Reset(cmp.Or(p.wait, idleAfter))
 		}
 		if s.await(p.head, timer) && cmp.Or(p.wait, idleAfter) == idleAfter {
+			l.service.drop(replay, head)
 			replay, head = nil, nil
 		}
 	}
@@ -102,6 +112,8 @@ func (s *subscription) round(w windows, at moment) plan {
 		return plan{stop: true}
 	}
 	s.acknowledgeBefore(at.start)
+	s.rounds++
+	s.largeRound = w.replay.large() || w.head.large()
 	p, dueMs := plan{replay: -1, head: -1}, min(at.nowMs, s.pagesDueMs-1)
 	for it, ok := s.delayed.Min(); ok && it.due <= dueMs; it, ok = s.delayed.Min() {
 		s.enqueue(it)
@@ -117,6 +129,9 @@ func (s *subscription) round(w windows, at moment) plan {
 	}
 	if s.next != next && (len(s.pages) > 0 || s.delayed.Len() > 0) { // the pager may have work now
 		wake.Up(s.news)
+	}
+	if p.replay < 0 && (p.head < 0 || p.head >= at.end) {
+		s.endReservations()
 	}
 	p.wait = s.nextRound(at.nowMs)
 	if pause > 0 {

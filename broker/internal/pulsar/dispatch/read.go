@@ -2,7 +2,9 @@ package dispatch
 
 import (
 	"context"
+	"slices"
 	"sort"
+	"sync/atomic"
 
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/partition"
@@ -14,6 +16,8 @@ const (
 	replayBytes = 32 << 10
 	// recordBytes is the memory of a decoded record without its contents.
 	recordBytes = 88
+	// headerBytes and entryBytes are the same for a header, and for an entry with its copy in an outbox.
+	headerBytes, entryBytes = 40, 192
 )
 
 // window is a decoded part of the log. An offset in it that no entry spans has no message: it was deleted, compacted
@@ -23,6 +27,7 @@ type window struct {
 	entries  []pulsar.Entry
 	logStart record.Offset
 	memory   int64
+	users    atomic.Int32 // see Service.hold
 }
 
 func (w *window) covers(o record.Offset) bool { return w != nil && w.from <= o && o < w.to }
@@ -88,14 +93,21 @@ func (w *window) fill(ledger pulsar.Ledger, read record.Read) error {
 			return err
 		}
 		w.memory += int64(sizeOf(records) + recordBytes*len(records))
+		for i := range records {
+			w.memory += int64(headerBytes * len(records[i].Headers))
+		}
 		for len(records) > 0 {
 			e := pulsar.FirstEntry(records, h.Next())
+			if len(e.Records) == 1 { // the rest of the batch is probably the same
+				w.entries = slices.Grow(w.entries, len(records))
+			}
 			records = records[len(e.Records):]
 			for len(e.Records) > 0 && e.Records[0].Offset < w.logStart {
 				e.Records = e.Records[1:]
 			}
 			if len(e.Records) > 0 {
 				w.entries = append(w.entries, e)
+				w.memory += entryBytes
 			}
 		}
 	}

@@ -32,6 +32,8 @@ type Service struct {
 	outboxes, tracked           atomic.Int64
 	outboxesClaim, trackedClaim *pool.Claim
 
+	reads chan struct{} // see readsMax; nil without a memory limit
+
 	expected expectedTopics
 
 	delayedMax int
@@ -49,6 +51,9 @@ type Service struct {
 func New(r *route.Router, memoryLimit int64, delayed int, clocks Clocks) *Service {
 	s := &Service{route: r, budget: cmp.Or(memoryLimit/16, 256<<20), delayedMax: cmp.Or(delayed, delayedMax),
 		clocks: clocks, compacting: make(chan struct{}, 1)}
+	if memoryLimit > 0 {
+		s.reads = make(chan struct{}, readsMax)
+	}
 	s.handleCalls()
 	return s
 }

@@ -44,13 +44,15 @@ type subscription struct {
 	unsavedSpans map[record.Offset]bool
 	pager        pager
 
-	kind      pulsar.Type
-	typed     bool        // a consumer has set kind
-	consumers []*consumer // in order of arrival
-	active    *consumer   // of Exclusive and Failover
-	running   bool
-	resumeMs  int64  // when the last chunkPause ends
-	sequence  uint64 // numbers consumers and deliveries
+	kind       pulsar.Type
+	typed      bool        // a consumer has set kind
+	consumers  []*consumer // in order of arrival
+	active     *consumer   // of Exclusive and Failover
+	running    bool
+	rounds     uint64 // counts those of the dispatcher
+	largeRound bool   // the dispatcher's current round has a large window
+	resumeMs   int64  // when the last chunkPause ends
+	sequence   uint64 // numbers consumers and deliveries
 
 	// next is where new entries are read. In the shared types, each entry before it is acknowledged, paged or open. The
 	// other types use open only to remember the sizes of entries.
