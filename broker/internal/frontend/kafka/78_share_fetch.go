@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/properties"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -23,10 +25,17 @@ import (
 type shareReply struct {
 	*kmsg.ShareFetchResponse
 	held holding
+	conn net.Conn
+	// sent is set under a memory limit, where the records count in the server's Deliveries instead.
+	sent func()
 }
 
 // release implements holder.
 func (r *shareReply) release() {
+	if r.sent != nil {
+		r.sent()
+		r.sent = nil
+	}
 	if r.held.bytes > 0 {
 		r.held.from.Release(r.held.bytes)
 		r.held.bytes = 0
@@ -34,7 +43,7 @@ func (r *shareReply) release() {
 }
 
 func (s *service) shareFetch(ctx context.Context, r *request, req *kmsg.ShareFetchRequest) reply {
-	out := &shareReply{ShareFetchResponse: req.ResponseKind().(*kmsg.ShareFetchResponse)}
+	out := &shareReply{ShareFetchResponse: req.ResponseKind().(*kmsg.ShareFetchResponse), conn: r.conn.nc}
 	if err := checkShareFetch(req); err != nil {
 		out.ErrorCode, out.ErrorMessage = errInvalidRequest, messageOf(err)
 		return out
@@ -207,7 +216,11 @@ func (a *shareAnswer) fetch(ctx context.Context, req *kmsg.ShareFetchRequest, ou
 		asked.Wait = 0 // the client wants to hear of its acknowledgements
 	}
 	ctx, delivery := a.s.front.Deliveries.Begin(ctx, asked.MaxBytes)
-	defer delivery.Close()
+	defer func() {
+		if out.sent == nil {
+			delivery.Close()
+		}
+	}()
 	delivery.ChargeTo(a.s.caller.Principal)
 	got, err := a.s.broker.ReceiveShared(ctx, asked)
 	a.session.lock = got.Lock
@@ -226,7 +239,23 @@ func (a *shareAnswer) fetch(ctx context.Context, req *kmsg.ShareFetchRequest, ou
 		fillShared(part, p.Messages, a.s.traits(parts[p.TopicPartition].topic).LogAppendTime)
 		out.held.bytes += int64(len(part.Records))
 	}
+	if delivery != nil && err == nil {
+		out.keep(delivery)
+		return nil
+	}
 	return a.reserve(ctx, out, err)
+}
+
+// keep holds the memory of a receive until the answer is sent. If the receive waited for a second pool instead, nobody
+// could pass the stalled clients that wait for the first.
+func (r *shareReply) keep(delivery *server.Delivery) {
+	delivery.Resize(2 * r.held.bytes) // encoding copies the records
+	r.held = holding{}
+	stop := delivery.Sending(r.conn)
+	r.sent = func() {
+		stop()
+		delivery.Close()
+	}
 }
 
 // reserve waits for the memory that the records take. If the client has left, the end of its connection lets others
