@@ -181,7 +181,7 @@ func (c *call) respond(status int, contentType string, body []byte) {
 	c.w.Header().Set("Content-Type", contentType)
 	c.w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	c.w.WriteHeader(status)
-	_, _ = c.w.Write(body) // fails if the client has left
+	_, _ = server.CopyingWrites(c.w, c.r).Write(body) // fails if the client has left
 }
 
 func (s *endpoint) now() millis { return millis(s.host.Now().UnixMilli()) }

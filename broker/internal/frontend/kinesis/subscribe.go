@@ -112,5 +112,5 @@ func (s *subscription) send(messageType, name string, body any) (err error) {
 	// A consumer stops reading while it processes records, and HTTP/2 applies the deadline between writes too.
 	control := http.NewResponseController(s.w)
 	_ = control.SetWriteDeadline(time.Now().Add(subscriptionLifetime)) // on a closed connection the write fails too
-	return cmp.Or(eventstream.NewEncoder().Encode(s.w, m), control.Flush())
+	return cmp.Or(eventstream.NewEncoder().Encode(server.CopyingWrites(s.w, s.r), m), control.Flush())
 }

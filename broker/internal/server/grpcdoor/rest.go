@@ -66,7 +66,7 @@ func (s *restServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	held.Resize(int64(cap(body)))
-	writeJSON(w, http.StatusOK, body)
+	writeJSON(server.CopyingWrites(w, r), http.StatusOK, body)
 }
 
 func (s *restServer) fail(w http.ResponseWriter, _ *http.Request, err error) {
