@@ -95,7 +95,7 @@ func (m mqttClient) subscribe(a *actor) mqttConn {
 	if m.shared {
 		filter = "$share/group/" + filter
 	} else if m.named {
-		filter = "$topic/" + filter
+		filter = "$topic/" + a.destination
 	}
 	c.write(mqttPacket(mqttSubscribe, uint16(1), sized16(filter), m.qos))
 	ack := c.expect(mqttSubAck)
