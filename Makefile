@@ -184,9 +184,10 @@ chaos: build ## Inject faults into real brokers and check the result; SCENARIO=k
 	@$(GO) build -o bin/chaos ./scripts/chaos
 	@./bin/chaos -flotilla bin/flotilla -scenario $(SCENARIO) -time $(TIME) $(if $(SEED),-seed $(SEED)) $(if $(REPEAT),-repeat $(REPEAT)) $(if $(FROM),-from $(FROM)) $(ARGS)
 
-soak: build ## Run clients of every protocol under operator steps and kills; SOAK_TIME=20m, SEED=, ARGS=-h for more
+soak: $(if $(SHORT_EXPIRY),check-go,build) ## Run clients of every protocol under operator steps and kills; SOAK_TIME=20m, SEED=, ARGS=-h for more
 	@cd scripts/chaos/soak && $(GO) build -o ../../../bin/soak .
-	@./bin/soak -flotilla bin/flotilla -time $(SOAK_TIME) $(if $(SEED),-seed $(SEED)) $(ARGS)
+	@$(if $(SHORT_EXPIRY),overlay=$$($(GO) -C scripts/chaos/soak run ./shortexpiry '$(CURDIR)' '$(CURDIR)/bin/shortexpiry') && $(GO) build -overlay "$$overlay" -o bin/shortexpiry/flotilla ./cmd/flotilla)
+	@./bin/soak -flotilla bin/$(if $(SHORT_EXPIRY),shortexpiry/)flotilla -time $(SOAK_TIME) $(if $(SEED),-seed $(SEED)) $(ARGS)
 
 fuzz: check-go ## Run each fuzz target for FUZZ_EACH=1m; PKGS= and FUZZ=pattern select targets
 	@GO='$(GO)' ./scripts/verify/fuzz '$(FUZZ_EACH)' '$(FUZZ)' $(PKGS)
