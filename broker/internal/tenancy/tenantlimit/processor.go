@@ -37,9 +37,9 @@ const (
 	// quotaMin is for each processor. Quotas and rates of work are in estimated seconds per second.
 	quotaMin = 0.02
 	// keptMin leaves a tenant half of its throughput, with a margin for the error of the measurement.
-	keptMin = 0.6
+	keptMin = 0.65
 	// Measurements take less than a hundredth of the time, so they do not decide the p99 of the other tenants.
-	measuredIntervals, measureEvery = 2, 3 * time.Minute
+	measuredIntervals, measureEvery = 4, 4 * time.Minute
 	// A tenant is active for activeFor after it has written or read a record.
 	activeFor = 5 * time.Second
 	unusedMax = 5 * time.Second

@@ -150,7 +150,7 @@ func TestNoThrottlingWithoutABenefit(t *testing.T) {
 	} {
 		eachModel(t, func(m *model) {
 			c := start(m)
-			m.run(3 * time.Second)
+			m.run((measuredIntervals + 4) * adjustEvery)
 			if waited := c.waited.Load(); waited > 0 {
 				m.Errorf("%s: the tenant waited for %v", name, time.Duration(waited))
 			}
@@ -186,7 +186,7 @@ func (m *model) throughput(c *modelClients) float64 {
 // counts the calls that begin to queue in it, which can raise the floor by a third.
 func (m *model) expectHalf(c *modelClients, alone float64) {
 	m.Helper()
-	if kept := m.throughput(c) / alone; kept < 0.5 || kept > 0.85 {
+	if kept := m.throughput(c) / alone; kept < 0.5 || kept > 0.9 {
 		m.Errorf("the tenant keeps %.2f of its throughput", kept)
 	}
 }
