@@ -18,7 +18,7 @@ import (
 //
 //  1. There is a quota only while a tenant other than the largest is active.
 //  2. When the load reaches loadHigh, the broker measures the tenants' work for measuredIntervals more. If the load is
-//     still that high, the quota begins. It then falls and rises to keep the load at loadTarget.
+//     that high in one of them, the quota begins. It then falls and rises to keep the load at loadTarget.
 //  3. It stays above twice the smallest active tenant's work, above quotaMin, and above keptMin of the largest
 //     measured work. That matters more than loadTarget, which small requests or other processes can put out of reach.
 //  4. It ends when no tenant has used half of it for unusedMax.
@@ -51,7 +51,8 @@ type processor struct {
 
 	quota, floor       float64 // 0: there is no quota
 	adjusted, lastUsed time.Time
-	measuring          int // the intervals that are left of a measurement
+	measuring          int  // the intervals that are left of a measurement
+	overloaded         bool // in any interval of that measurement
 }
 
 // ShareProcessors adjusts the tenants' quota of work until ctx ends.
@@ -148,8 +149,11 @@ func (p *processor) measure(overloaded bool) {
 		}
 		return
 	}
+	if overloaded || p.measuring == measuredIntervals {
+		p.overloaded = overloaded
+	}
 	p.measuring--
-	if p.measuring > 0 || !overloaded {
+	if p.measuring > 0 || !p.overloaded {
 		return
 	}
 	for _, m := range p.all() {

@@ -182,11 +182,10 @@ func (m *model) throughput(c *modelClients) float64 {
 	return float64(c.calls.Load()-before) / span.Seconds()
 }
 
-// expectHalf checks that clients are throttled, but to no less than half of what they get alone. A measurement also
-// counts the calls that begin to queue in it, which can raise the floor by a third.
+// expectHalf checks that clients are throttled, but to no less than half of what they get alone.
 func (m *model) expectHalf(c *modelClients, alone float64) {
 	m.Helper()
-	if kept := m.throughput(c) / alone; kept < 0.5 || kept > 0.9 {
+	if kept := m.throughput(c) / alone; kept < 0.5 || kept > 0.8 {
 		m.Errorf("the tenant keeps %.2f of its throughput", kept)
 	}
 }
@@ -203,6 +202,19 @@ func TestTrafficThatBeginsLateInAnIntervalKeepsHalf(t *testing.T) {
 		m.run(5 * time.Second)
 		m.expectHalf(large, 1/m.service.Seconds())
 	})
+}
+
+func TestDipOfTheLoadDoesNotDiscardAMeasurement(t *testing.T) {
+	p := processor{measuring: measuredIntervals}
+	p.setTenants([]tenancy.Key{largeTenant})
+	for i := range measuredIntervals {
+		p.of(largeTenant).charge(adjustEvery)
+		p.of(largeTenant).sample(time.Time{}, adjustEvery)
+		p.measure(i < measuredIntervals-1)
+	}
+	if p.floor != keptMin {
+		t.Errorf("the floor is %v, want %v", p.floor, keptMin)
+	}
 }
 
 func TestDemandThatGrowsUnderAQuotaIsMeasuredAgain(t *testing.T) {

@@ -97,8 +97,9 @@ func (m *workMeter) sample(now time.Time, elapsed time.Duration) {
 	}
 }
 
-// peak returns the highest recent rate. A stall, or the quota of another broker, can have lowered the others.
-func (m *workMeter) peak() float64 { return slices.Max(m.recent[:]) }
+// peak returns the highest rate of a measurement. A stall, or the quota of another broker, can have lowered the others.
+// It leaves out the first interval, in which the requests arrive that have waited.
+func (m *workMeter) peak() float64 { return slices.Max(m.recent[:measuredIntervals-1]) }
 
 func (m *workMeter) setQuota(quota float64) {
 	m.mu.Lock()
