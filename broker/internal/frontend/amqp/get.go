@@ -37,7 +37,7 @@ func (ch *channel) get(r *mq.Reader) error {
 		return nil
 	}
 	memory.Leave(int64(got.Size))
-	defer memory.Sending(c.nc)()
+	defer memory.Sending(c.nc.Conn)()
 	return c.awaitWriter(server.SmallRequest)
 }
 

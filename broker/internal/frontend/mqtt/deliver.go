@@ -44,7 +44,7 @@ func (c *conn) deliverBatch() (more bool, err error) {
 	}
 	c.subscribing.Lock()
 	defer c.subscribing.Unlock()
-	defer memory.Sending(c.nc)()
+	defer memory.Sending(c.nc.Conn)()
 	return c.sendBatch(batch), nil
 }
 

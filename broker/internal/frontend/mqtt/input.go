@@ -42,7 +42,7 @@ func (c *conn) next(p *packet.Packet) error {
 		if err := c.reserveInput(size); err != nil {
 			return err
 		}
-		defer c.in.memory.Evict(c.nc, server.TransferTime(int64(size)))()
+		defer c.in.memory.Evict(c.nc.Conn, server.TransferTime(int64(size)))()
 	}
 	if err := c.fill(size); err != nil {
 		return err

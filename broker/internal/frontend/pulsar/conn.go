@@ -170,7 +170,7 @@ func (c *conn) write(frames []byte) {
 	c.writing.Lock()
 	defer c.writing.Unlock()
 	if c.server.Limited() && c.memory.Held() > 0 {
-		defer c.memory.Budget.Evict(c.nc, server.TransferTime(int64(len(frames))))()
+		defer c.memory.Budget.Evict(c.nc.Conn, server.TransferTime(int64(len(frames))))()
 	}
 	if _, err := c.nc.Write(frames); err != nil {
 		c.abort()

@@ -164,7 +164,7 @@ func (k *consumer) deliver() error {
 			return err
 		}
 	}
-	defer memory.Sending(c.nc)()
+	defer memory.Sending(c.nc.Conn)()
 	if d.ActiveChanged {
 		c.send(&wire.ActiveConsumerChange{ConsumerID: k.id, Active: d.Active})
 	}

@@ -80,7 +80,7 @@ func (c *conn) read() (*frame, error) {
 			return nil, err
 		}
 		if size > c.in.Buffered() {
-			defer c.memory.Budget.Evict(c.nc, server.TransferTime(int64(size)))()
+			defer c.memory.Budget.Evict(c.nc.Conn, server.TransferTime(int64(size)))()
 		}
 	}
 	buffer := borrow(size)

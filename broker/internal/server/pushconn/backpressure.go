@@ -94,7 +94,7 @@ func (c *Conn) ReportBlocked(reason string) {
 func (c *Conn) Blocked() bool { return c.waits.Load() > 0 }
 
 // EvictIfSlow disconnects a client that holds memory that others need, and keeps the reader waiting until done.
-func (c *Conn) EvictIfSlow() (done func()) { return c.memory.EvictIfSlow(c.client) }
+func (c *Conn) EvictIfSlow() (done func()) { return c.memory.EvictIfSlow(c.client.Conn) }
 
 // Pause waits for d, which is usually the time until the client is within its quota. It fails if the connection ends
 // meanwhile. Any goroutine may call it.

@@ -39,7 +39,7 @@ func (c *Conn) ReserveOutput(ctx context.Context, n int) bool {
 		reserved := memory.Enter(ctx, server.IdleTimeout)
 		if reserved {
 			c.keepOutput(ctx, memory, n)
-			context.AfterFunc(ctx, memory.Keeping(c.client))
+			context.AfterFunc(ctx, memory.Keeping(c.client.Conn))
 			return true
 		}
 	}
@@ -102,7 +102,7 @@ func (c *Conn) changeOutput(change func(*output)) {
 	for memory, stop := range o.reserved {
 		switch {
 		case o.awaited > 0 && stop == nil:
-			o.reserved[memory] = memory.Sending(c.client)
+			o.reserved[memory] = memory.Sending(c.client.Conn)
 		case o.awaited == 0 && stop != nil:
 			stop()
 			o.reserved[memory] = nil
