@@ -149,6 +149,7 @@ func (p *producer) transfer(f *codec.Frame) error {
 	if more && !aborted {
 		return nil
 	}
+	p.model.Arrived()
 	defer p.dropPartial()
 	switch {
 	case aborted:

@@ -17,6 +17,8 @@ const (
 	headersMax   = 1000
 	// headBytesFree is the part of a head that needs no reservation.
 	headBytesFree = 8 << 10
+	// longBody is the size from which a body without content-length reserves the memory of a large message.
+	longBody = 24 << 10
 )
 
 // decoder reads frames.
@@ -145,7 +147,7 @@ func (d *decoder) delimitedBody() ([]byte, error) {
 		if len(body)+len(part) > d.maxBody {
 			return nil, fmt.Errorf("the body exceeds %d bytes", d.maxBody)
 		}
-		if errors.Is(err, bufio.ErrBufferFull) && d.expect != nil {
+		if len(body) >= longBody && d.expect != nil {
 			if err := d.expect(); err != nil {
 				return nil, err
 			}

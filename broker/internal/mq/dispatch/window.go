@@ -91,9 +91,7 @@ func (c *consumer) written(bytes int) {
 	c.discharge(bytes)
 	if r := c.reservation; r != nil && r.used && c.unwritten.Memory <= 2*windowMin {
 		c.endReservation()
-		if !c.p.d.hasRoom() { // the next message is probably as large, and would be read twice
-			c.grant(0)
-		}
+		c.lacked = 0
 	}
 	if c.window > 0 && c.unreported >= c.window/4 {
 		c.grant(c.nextWindow(max(2*c.window, windowMin)))

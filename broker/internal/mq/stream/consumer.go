@@ -33,6 +33,7 @@ type consumer struct {
 	reserve    mq.Reserve         // may be nil
 	unreserve  context.CancelFunc // belongs to the goroutine; nil without a reservation
 	restricted bool               // belongs to the goroutine: tightUnsettled applies, and nothing reports the end of that
+	extra      int                // belongs to the goroutine: what it may have beyond tightUnsettled
 
 	ctx     context.Context
 	stop    context.CancelCauseFunc // the receiver is told a cause that is a refusal
@@ -160,7 +161,9 @@ func (c *consumer) credit() int {
 	}
 	c.restricted = c.reserve != nil && limit > tightUnsettled && c.service.memory.tooManyUnsettled()
 	if c.restricted {
-		limit = tightUnsettled
+		limit = min(limit, tightUnsettled+c.extra)
+	} else {
+		c.extra = 0
 	}
 	credit := int64(limit - c.unsettled)
 	if c.info.Pull {
@@ -179,7 +182,17 @@ func (c *consumer) idle() {
 	case <-c.changed:
 	case <-c.ctx.Done():
 	case <-stale:
+		c.extend()
 		c.cursor.discard()
+	}
+}
+
+// extend lets a restricted consumer go on slowly, because its client may acknowledge only in larger batches.
+func (c *consumer) extend() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.restricted && c.unwritten.Size == 0 {
+		c.extra = max(c.extra, c.unsettled)
 	}
 }
 

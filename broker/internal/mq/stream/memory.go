@@ -17,7 +17,7 @@ const (
 	// tightBytes replaces both while half of the budget is in use.
 	tightBytes = 32 << 10
 	// unsettledBytes is what a front end keeps of a written message until it is settled. While those of all consumers
-	// exceed the budget of a broker with a memory limit, each consumer may have tightUnsettled.
+	// exceed the budget of a broker with a memory limit, each consumer may have tightUnsettled. See consumer.extend.
 	unsettledBytes = 256
 	tightUnsettled = 100
 	// aheadLifetime is how long a consumer that cannot deliver keeps what it has decoded.

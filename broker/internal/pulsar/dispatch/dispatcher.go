@@ -113,7 +113,7 @@ func (s *subscription) round(w windows, at moment) plan {
 	}
 	s.acknowledgeBefore(at.start)
 	s.rounds++
-	s.largeRound = w.replay.large() || w.head.large()
+	s.largeRound = w.replay.large() || w.head.large() && (s.shared() || w.head.to > s.next)
 	p, dueMs := plan{replay: -1, head: -1}, min(at.nowMs, s.pagesDueMs-1)
 	for it, ok := s.delayed.Min(); ok && it.due <= dueMs; it, ok = s.delayed.Min() {
 		s.enqueue(it)

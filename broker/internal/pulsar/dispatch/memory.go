@@ -67,7 +67,7 @@ func (s *Service) drop(windows ...*window) {
 // readHeld is read for a dispatcher, which must drop the window.
 func (l *leader) readHeld(ctx context.Context, from record.Offset, maxBytes int) (*window, error) {
 	s := l.service
-	if s.reads != nil {
+	if s.reads != nil && from < l.log.Offsets().Stable {
 		select {
 		case s.reads <- struct{}{}:
 		case <-ctx.Done():
