@@ -6,6 +6,8 @@ package queue
 const (
 	// keptShare is the allowance, as a divisor of the MemoryPool's limit. It does not add to any tenant's Pressure.
 	keptShare = 4
+	// keptFree is what a desk may keep even beyond the allowance.
+	keptFree = 32 << 10
 	// keptRecordCharge is for a decoded record without its data.
 	keptRecordCharge = 96
 )
@@ -32,7 +34,7 @@ func (d *desk) limitRecords() {
 	p := d.t.account.pool
 	all := p.kept.Add(bytes - d.keptBytes)
 	d.keptBytes = bytes
-	if all > max(p.limit/keptShare, bytes) {
+	if bytes > keptFree && all > max(p.limit/keptShare, bytes) {
 		d.dropRecords()
 	}
 }

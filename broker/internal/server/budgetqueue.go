@@ -40,11 +40,11 @@ func (b *Budget) give(n int64) {
 	b.admit()
 }
 
-// admit serves the waiters as far as there is room: in order, or the newest first during a run of evictions.
+// admit serves the waiters as far as there is room: in order, but mostly the newest during a run of evictions.
 func (b *Budget) admit() {
 	for b.waiters.Len() > 0 {
 		first := b.waiters.Front()
-		if b.evictions.active() { // most of those that have waited longer have probably stalled too
+		if b.evictions.newestIsNext() { // most of those that have waited longer have probably stalled too
 			first = b.waiters.Back()
 		}
 		w := first.Value.(*waiter)
@@ -53,6 +53,7 @@ func (b *Budget) admit() {
 		}
 		b.used.Add(w.bytes)
 		b.waiters.Remove(first)
+		b.evictions.admitted++
 		close(w.ready)
 	}
 	delete(b.shares.queued, b)

@@ -55,9 +55,14 @@ func (t *transfer) succeeded() bool {
 type evictionRun struct {
 	count int
 	last  time.Time
+	// admitted counts the waiters that were served.
+	admitted uint
 }
 
 func (r *evictionRun) active() bool { return r.count > 0 && time.Since(r.last) <= runGap }
+
+// newestIsNext leaves every fourth turn to the oldest waiter, so that an endless run starves nobody.
+func (r *evictionRun) newestIsNext() bool { return r.active() && r.admitted%4 != 3 }
 
 func (r *evictionRun) halvings() int {
 	if !r.active() {

@@ -64,7 +64,11 @@ func (s *stream) step(ctx context.Context, wait time.Duration) error {
 	if err != nil && (s.begun || !anywhere.Transient(err)) {
 		return err
 	}
-	defer memory.Sending(server.ConnOf(s.Request))()
+	send := func(b []byte, besides int) error {
+		memory.Resize(int64(cap(b) + besides))
+		defer memory.Sending(server.ConnOf(s.Request))()
+		return s.send(b)
+	}
 	var b []byte
 	if !s.begun || len(results) == 0 {
 		b = s.appendPosition(b)
@@ -79,13 +83,11 @@ func (s *stream) step(ctx context.Context, wait time.Duration) error {
 	err = s.each(results, func(partition int32, r *record.Record) (err error) {
 		b = append(s.cursor.appendTo(append(b, "id: "...)), "\ndata: {"...)
 		if b = append(s.shown.appendRecord(b, partition, r), "}\n\n"...); len(b) >= flushBytes {
-			memory.Resize(int64(max(readBytes, len(r.Value)) + cap(b))) // the batch stays in memory meanwhile
-			b, err = b[:0], s.send(b)
+			b, err = b[:0], send(b, max(readBytes, len(r.Value))) // the batch stays in memory meanwhile
 		}
 		return err
 	})
-	memory.Resize(int64(cap(b)))
-	return cmp.Or(err, s.send(b))
+	return cmp.Or(err, send(b, 0))
 }
 
 // appendPosition gives the client an ID even without a record, so that a stream from "latest" resumes without a gap.

@@ -80,7 +80,6 @@ func (s *subscription) step(ctx context.Context, wait time.Duration) (err error)
 		return err
 	}
 	s.ended = got.Ended
-	defer memory.Sending(server.ConnOf(s.r))()
 	if !s.begun {
 		s.begun = true
 		s.w.Header().Set("Content-Type", "application/vnd.amazon.eventstream")
@@ -106,6 +105,7 @@ func (s *subscription) send(messageType, name string, body any) (err error) {
 		return err
 	}
 	s.memory.Resize(2 * int64(len(m.Payload))) // the encoder makes a copy
+	defer s.memory.Sending(server.ConnOf(s.r))()
 	m.Headers.Set(":message-type", eventstream.StringValue(messageType))
 	m.Headers.Set(":"+messageType+"-type", eventstream.StringValue(name))
 	m.Headers.Set(":content-type", eventstream.StringValue(s.encoding.contentType))

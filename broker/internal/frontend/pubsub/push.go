@@ -204,11 +204,10 @@ func (s *pushed) run(ctx context.Context) {
 	s.ended = make(chan struct{}, 1)
 	for ctx.Err() == nil {
 		wait := pushWait
+		server.Pause(ctx, s.backoff())
 		s.awaitRoom(ctx)
-		if s.turn != nil {
+		if s.turn != nil && s.turn.Held() > 0 {
 			wait = 0 // others wait for the memory
-		} else {
-			server.Pause(ctx, s.backoff())
 		}
 		_, err := s.pushNext(ctx, wait)
 		if s.turn != nil {
@@ -303,7 +302,7 @@ func (s *pushed) deliver(ctx context.Context, d *api.Delivery) {
 	taken, err := s.post(ctx, d)
 	verdict := api.Settlement{Verb: api.SettleRelease}
 	switch {
-	case ctx.Err() != nil && !taken:
+	case ctx.Err() != nil && !taken, errors.Is(err, errBodyDropped):
 		verdict.Verb = api.SettleReturn // it may have arrived
 	case taken:
 		verdict = accept

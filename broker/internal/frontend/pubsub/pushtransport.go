@@ -3,11 +3,15 @@ package pubsub
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"net"
 	"net/http"
 	"sync/atomic"
 )
+
+// errBodyDropped ends a request that net/http tries to repeat, as after a GOAWAY. The message must be read again.
+var errBodyDropped = errors.New("the body of the push is no longer in memory")
 
 // droppableBody has no data once it was dropped.
 type droppableBody struct{ data atomic.Pointer[bytes.Reader] }
@@ -15,7 +19,7 @@ type droppableBody struct{ data atomic.Pointer[bytes.Reader] }
 func (b *droppableBody) ReadAt(p []byte, offset int64) (int, error) {
 	data := b.data.Load()
 	if data == nil {
-		return 0, http.ErrBodyReadAfterClose
+		return 0, errBodyDropped
 	}
 	return data.ReadAt(p, offset)
 }

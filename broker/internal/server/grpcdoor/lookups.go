@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // smallResponse is the size up to which the response of a lookup is not counted. Metadata and status therefore do not
@@ -24,10 +25,15 @@ func onlyReads(method string) bool {
 
 // counting counts the large responses of a lookup. It drops one that does not fit, waits for room, and repeats the
 // lookup.
-func (u *Unsent) counting(handle grpc.UnaryHandler) grpc.UnaryHandler {
+func (u *Unsent) counting(method string, handle grpc.UnaryHandler) grpc.UnaryHandler {
+	// Other lookups may read messages too, but they return little, and must not wait behind consumers.
+	var gate *server.Deliveries
+	if strings.HasSuffix(method, "/Browse") || strings.HasSuffix(method, "/ReadKey") {
+		gate = u.deliveries
+	}
 	return func(ctx context.Context, req any) (any, error) {
 		for {
-			resp, missing, err := u.look(ctx, req, handle)
+			resp, missing, err := u.look(ctx, gate, req, handle)
 			if missing == 0 {
 				return resp, err
 			}
@@ -39,8 +45,10 @@ func (u *Unsent) counting(handle grpc.UnaryHandler) grpc.UnaryHandler {
 }
 
 // look returns a response, or else the size of the one for which there was no room.
-func (u *Unsent) look(ctx context.Context, req any, handle grpc.UnaryHandler) (resp any, missing int64, err error) {
-	ctx, reading := u.deliveries.Begin(ctx, 0)
+func (u *Unsent) look(
+	ctx context.Context, gate *server.Deliveries, req any, handle grpc.UnaryHandler,
+) (resp any, missing int64, err error) {
+	ctx, reading := gate.Begin(ctx, 0)
 	defer reading.Close()
 	if b, ok := BrokerOf(ctx).(interface{ Caller() *api.Caller }); ok {
 		reading.ChargeTo(b.Caller().Principal)

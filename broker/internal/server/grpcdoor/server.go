@@ -141,7 +141,7 @@ func (s *Server) run(
 		defer memory.Release(size)
 	}
 	if onlyReads(method) {
-		handle = s.Unsent.counting(handle)
+		handle = s.Unsent.counting(method, handle)
 	}
 	if usage == api.UsesFetch {
 		return s.door.Waiting(ctx, session, req, handle)
