@@ -86,12 +86,13 @@ func (c *crowd) stall(ctx context.Context, brokers int) error {
 	if err := eventually(ctx, c.checkAsked); err != nil {
 		return err
 	}
-	if c.path.live {
-		if err := c.fill(ctx); err != nil {
-			return err
-		}
+	if !c.path.live {
+		return eventually(ctx, c.checkPending)
 	}
-	return eventually(ctx, c.checkPending)
+	filled := make(chan error, 1)
+	go func() { filled <- c.fill(ctx) }()
+	unproven := eventually(ctx, c.checkPending) // the broker may have evicted the clients by the end of fill
+	return cmp.Or(<-filled, unproven)
 }
 
 // sentBytes is where a sender stops: late in a large message, or after the handshake and a few tiny ones.
