@@ -72,7 +72,26 @@ func (l stallingListener) Accept() (net.Conn, error) {
 }
 
 // sendQueues returns the bytes that the kernel has yet to send, for the broker's end of each established connection.
+// All crowds share one reading, because the kernel's table has thousands of lines.
 func sendQueues() (map[portPair]int, error) {
+	r := &lastReading
+	r.Lock()
+	defer r.Unlock()
+	if time.Since(r.at) > 100*time.Millisecond {
+		r.queues, r.err = readSendQueues()
+		r.at = time.Now()
+	}
+	return r.queues, r.err
+}
+
+var lastReading struct {
+	sync.Mutex
+	at     time.Time
+	queues map[portPair]int
+	err    error
+}
+
+func readSendQueues() (map[portPair]int, error) {
 	const established = "01"
 	table, err := os.ReadFile("/proc/net/tcp")
 	queues := map[portPair]int{}

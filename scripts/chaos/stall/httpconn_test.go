@@ -77,6 +77,10 @@ func (c *httpConn) read(result any) error {
 	if err != nil || result == nil {
 		return err
 	}
+	if raw, ok := result.(*[]byte); ok {
+		*raw = body.text.Bytes()
+		return nil
+	}
 	return json.Unmarshal(body.text.Bytes(), result)
 }
 

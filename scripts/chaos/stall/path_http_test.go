@@ -1,6 +1,7 @@
 package stall
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net/url"
@@ -36,17 +37,15 @@ func httpProduceV3(_ context.Context, a *actor, bodies [][]byte) error {
 		return err
 	}
 	line := "POST /v3/clusters/" + clusters.Data[0].ID + "/topics/" + a.destination + "/records"
-	for _, body := range bodies {
-		var report jsonObject
-		record := fmt.Appendf(nil, `{"value":{"type":"STRING","data":"%s"}}`, body)
-		if err := c.call(httpRequest{line, record, httpChunked}, &report); err != nil {
-			return err
-		}
-		if report["offset"] == nil {
-			return fmt.Errorf("the record was refused: %v", report)
-		}
+	var records, reports []byte
+	for _, body := range bodies { // in one request, because its connection ends with it
+		records = fmt.Appendf(records, `{"value":{"type":"STRING","data":"%s"}}`, body)
 	}
-	return nil
+	err := c.call(httpRequest{line, records, httpChunked}, &reports)
+	if err == nil && bytes.Count(reports, []byte(`"offset"`)) != len(bodies) {
+		return fmt.Errorf("a record was refused: %.1000s", reports)
+	}
+	return err
 }
 
 func httpRecords(_ context.Context, a *actor) error {

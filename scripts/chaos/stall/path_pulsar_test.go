@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -18,7 +19,7 @@ var pulsarPaths = []path{
 	{listener: "pulsar", name: "shared", receive: pulsarConsumer{kind: 1, together: true}.receive, competing: true},
 	{listener: "pulsar", name: "key-shared", receive: pulsarConsumer{kind: 3}.receive},
 	{listener: "pulsar", name: "reader", receive: pulsarConsumer{reader: true}.receive},
-	{listener: "pulsar", name: "non-persistent", send: pulsarSend("non-persistent"),
+	{listener: "pulsar", name: "non-persistent", send: pulsarSend("non-persistent"), create: createNonPersistent,
 		receive: pulsarConsumer{nonPersistent: true}.receive, live: true},
 	{listener: "pulsar-http", name: "peek", receive: pulsarPeek},
 	{listener: "pulsar-http", name: "schema", send: pulsarPostSchema, stallSenders: true},
@@ -84,6 +85,15 @@ func pulsarSend(scheme string) func(context.Context, *actor, [][]byte) error {
 		}
 		return c.err
 	}
+}
+
+// createNonPersistent lets a producer create the topic, which any broker may lead at first.
+func createNonPersistent(ctx context.Context, a *actor) error {
+	err := pulsarSend("non-persistent")(ctx, a, nil)
+	if err != nil && strings.Contains(err.Error(), "does not lead") {
+		return nil
+	}
+	return err
 }
 
 // pulsarConsumer has a subscription of its own, unless together is set.

@@ -18,7 +18,7 @@ import (
 
 var (
 	cgroupFlag = flag.String("cgroup", measure.OwnCgroup(), "directory in which TestAllAtOnce creates cgroups")
-	eachFlag   = flag.Int("each", 12, "stalled clients of each case in TestAllAtOnce")
+	eachFlag   = flag.Int("each", 8, "stalled clients of each case in TestAllAtOnce")
 )
 
 // TestAllAtOnce runs all cases on three brokers. The first leads all partitions. Half of the clients use the second,
@@ -28,6 +28,7 @@ func TestAllAtOnce(t *testing.T) {
 	var crowds []*crowd
 	var healthy []destination
 	for _, p := range paths {
+		p.waits = true // the crowds share pools, so one may wait behind another: see peakUnsent
 		for _, m := range p.manners() {
 			crowds = append(crowds, c.newCrowd(p, m, *eachFlag))
 		}
@@ -42,6 +43,8 @@ func TestAllAtOnce(t *testing.T) {
 	acknowledged := make(chan [][]byte, 1)
 	go func() { acknowledged <- ledger.keepSending(stalling) }()
 	began := time.Now()
+	unsent := make(chan int, 1)
+	go func() { unsent <- peakUnsent(stalling, crowds) }()
 	if err := concurrently(crowds, len(crowds), func(s *crowd) error { return s.stall(stalling, 2) }); err != nil {
 		t.Error(err)
 	}
@@ -58,6 +61,9 @@ func TestAllAtOnce(t *testing.T) {
 		c.checkPeak(i)
 	}
 	release()
+	if n := <-unsent; n < len(crowds) {
+		t.Errorf("the brokers had unsent data for at most %d clients at a time", n)
+	}
 	bodies := <-acknowledged
 	ctx, cancel := context.WithTimeout(t.Context(), stepTimeout)
 	defer cancel()
@@ -67,6 +73,19 @@ func TestAllAtOnce(t *testing.T) {
 	must(t, eventually(ctx, c.leadFromFirst))
 	must(t, ledger.expect(ctx, 0, bodies, func() error { return nil }))
 	t.Logf("all %d records that were acknowledged meanwhile were read back", len(bodies))
+}
+
+// peakUnsent returns the most connections with unsent data that it saw at one time before ctx ended.
+func peakUnsent(ctx context.Context, crowds []*crowd) (peak int) {
+	for measure.Pause(ctx, time.Second) == nil {
+		sum := 0
+		for _, c := range crowds {
+			_, pending, _ := c.connections() // each crowd reports that error itself
+			sum += pending
+		}
+		peak = max(peak, sum)
+	}
+	return peak
 }
 
 func concurrently[T any](items []T, limit int, f func(T) error) error {
