@@ -73,7 +73,8 @@ func (r *rig) crossOff(ctx context.Context, topic string, partition int32) error
 		resp, err := s.log(ctx).Read(ctx,
 			&pb.ReadRequest{Topic: topic, Partition: partition, Offset: s.offset, Decode: true, MaxBytes: 2 << 20})
 		if err != nil {
-			if s.nextBroker(); ctx.Err() != nil {
+			s.nextBroker()
+			if ctx.Err() != nil {
 				return err
 			}
 			continue
