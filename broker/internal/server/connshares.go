@@ -12,17 +12,23 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
+// spareConnections is the least room from which shares are computed while memory is short. It allows a user about 160
+// connections, and a tenant twice that.
+const spareConnections = 24
+
 // connShares counts authenticated connections. Each counts for the first user that it has served.
 type connShares struct {
 	mu     sync.Mutex
 	counts pool.Shares[*Conn]
 }
 
-// take counts a connection, or returns whose share of limit has no room for it.
-func (s *connShares) take(h pool.Holder[*Conn], limit int64) (whose string) {
+// take counts a connection, or returns whose share of limit has no room for it. Memory has room for affordable
+// connections, which may be fewer than are open. Only large users are refused for that.
+func (s *connShares) take(h pool.Holder[*Conn], limit, affordable int64) (whose string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	free, divisible := limit-s.counts.Total(), limit > pool.TenantFactor
+	free = min(free, max(affordable-s.counts.Total(), spareConnections))
 	if whose := s.counts.Exceeded(h, 1, free, free); whose != "" && divisible {
 		return whose
 	}
@@ -87,7 +93,7 @@ func (cs *Conns) takeShare(c *Conn, who api.Principal) (release func(), err erro
 		return api.Errorf(api.CodeThrottled, "the %s has used up its share of the broker's %d connections", whose, limit)
 	}
 	limit := int64(cap(cs.slots))
-	if whose := cs.shares.take(h, limit); whose != "" {
+	if whose := cs.shares.take(h, limit, limit); whose != "" {
 		return nil, refuse(cs.warning, whose, limit)
 	}
 	if cs.broker == nil {
@@ -97,7 +103,7 @@ func (cs *Conns) takeShare(c *Conn, who api.Principal) (release func(), err erro
 	if cs.Len() > connectionsMin {
 		limit = min(limit, cs.broker.affordable())
 	}
-	if whose := cs.broker.take(h, limit); whose != "" {
+	if whose := cs.broker.take(h, cs.broker.limit, limit); whose != "" {
 		cs.shares.release(h)
 		return nil, refuse(cs.broker.warning, whose, limit)
 	}

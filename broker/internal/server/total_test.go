@@ -8,8 +8,10 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
 // shortServer returns a server whose total has nothing to lend.
@@ -113,4 +115,19 @@ func TestHoldersFindAClientThatDoesNotRead(t *testing.T) {
 			t.Errorf("a read returned %v after %s, and %d connections are left", err, time.Since(began), s.Conns.Len())
 		}
 	})
+}
+
+func TestSmallTenantsConnectWhenTheTotalHasShrunk(t *testing.T) {
+	var shares connShares
+	fill := func(who api.Principal, affordable int64) (n int) {
+		for ; ; n++ {
+			h := pool.Holder[*Conn]{Tenant: tenancy.Of(who.Name), User: who.Name, Connection: new(Conn)}
+			if whose := shares.take(h, 2730, affordable); whose != "" {
+				return n
+			}
+		}
+	}
+	if got := [3]int{fill(greedy, 1600), fill(greedy, 1200), fill(neighbor, 1200)}; got != [3]int{1400, 0, 161} {
+		t.Errorf("admitted: %v", got)
+	}
 }
