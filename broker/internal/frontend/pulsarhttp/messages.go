@@ -96,7 +96,7 @@ func (q *request) entry(t *admin.Topic, at record.Offset) (any, error) {
 	if !reserved {
 		return nil, server.ErrNoMemory
 	}
-	defer context.AfterFunc(q.Context(), memory.Close)
+	defer func() { context.AfterFunc(q.Context(), memory.Close) }() // after the last use below
 	result, err := q.readEntry(t, at)
 	r, _ := result.(reply) // it is empty after an error
 	memory.Leave(int64(len(r.body)))

@@ -7,7 +7,7 @@ import (
 
 // A reservation that no message has used ends after unusedMin, because another consumer may have taken the message.
 // That time doubles up to unusedMax, in case the queue is only slow.
-const unusedMin, unusedMax = 200 * time.Millisecond, time.Second
+const unusedMin, unusedMax = 200 * time.Millisecond, 10 * time.Second
 
 // reservation is the front end's memory for one message that the Dispatcher's budget has no room for. See
 // mq.Consume.Reserve. The proxy's mutex guards it.
