@@ -97,7 +97,7 @@ func describeAll(t *testing.T) []described {
 		all = append(all, m)
 	}
 	slices.SortFunc(all, func(a, b described) int { return strings.Compare(a.name, b.name) })
-	return all
+	return slices.CompactFunc(all, func(a, b described) bool { return a.name == b.name }) // a collector may repeat one
 }
 
 // kind follows from the name, by Prometheus' conventions.
