@@ -79,7 +79,7 @@ var untouched = strings.Fields(`
 	Publish.writer Publish.Producer Publish.Queue Publish.Route mq.StreamOptions
 	List.Namespace Table.Namespace Table.Name Table.Mode Table.Location Table.LastError tables.Loaded Reconversion.ID
 	mq.Checks mq.Permission Publish.deniedViaTopics UserChange.Recheck AppendRequest.DerivedTransactionalID
-	account.Account account.Edit mqadmin.Password`)
+	account.Account account.Edit mqadmin.Password mq.Reserve`)
 
 type peer struct {
 	mq.Consumer
