@@ -206,8 +206,8 @@ func TestTools(t *testing.T) {
 			}
 		}
 		call := works.Replace(strings.Replace(tc.call, "OFFSET", strconv.FormatInt(first.Offset, 10), 1))
-		if strings.Contains(call, "KEYS") {
-			call = strings.Replace(call, "KEYS", strconv.Itoa(c.offsetsTopicKeys(t)), 1)
+		if before, after, found := strings.Cut(call, "KEYS"); found {
+			call = before + strconv.Itoa(c.offsetsTopicKeys(t)) + after
 		}
 		var out string
 		var err error
