@@ -389,3 +389,24 @@ func TestTrimOnFullDisk(t *testing.T) {
 	}
 	fill(t, l, 3, 900)
 }
+
+// A replica may apply the entry that allows a trim before it has synced that entry.
+func TestTrimSyncsWhatWasWritten(t *testing.T) {
+	l, _, mem, _ := faultyLog(t)
+	defer l.Close()
+	fill(t, l, 20, 900)
+	end := l.Segments()[0].LastIndex
+	mustCheckpoint(t, l, end)
+	written := appenderFor(t, l).batch(1, 10, 2000)
+	if err := l.WriteLogs([]*raft.Log{written}); err != nil {
+		t.Fatal(err)
+	}
+	if err := l.Trim(l.NextOffset(), end); err != nil {
+		t.Fatal(err)
+	}
+	crashed := mustOpen(t, testOptions(mem.CrashClone(nil)))
+	defer crashed.Close()
+	if last, _ := crashed.End(); last != written.Index {
+		t.Errorf("the trimmed log ends at %d, want %d", last, written.Index)
+	}
+}

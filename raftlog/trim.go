@@ -23,10 +23,9 @@ func (l *Log) Trim(logStart record.Offset, upTo Index) error {
 	if n == 0 || l.Pinned() {
 		return nil
 	}
-	if !l.Syncs() { // the entries that allow the removal must not be lost while it stays
-		if err := l.Sync(); err != nil {
-			return err
-		}
+	// The entries that allow the removal must not be lost while it stays. A replica may apply them before its sync.
+	if err := l.Sync(); err != nil {
+		return err
 	}
 	err := l.writeDurable(startName, start.encode())
 	if errors.Is(err, ErrNoSpace) && l.giveBack() {
