@@ -34,6 +34,8 @@ type Delivery struct {
 	encodes     bool     // see BeginEncoded
 	share       *Budget  // nil until ChargeTo or Enter
 	conn        net.Conn // of an HTTP request, whose user may be unknown until Enter
+	// sending is the time that the client has taken to read since Enter. A writer's goroutine may add to it.
+	sending atomic.Int64
 }
 
 // Size is the memory that all receives share, in bytes.
@@ -93,6 +95,7 @@ func (d *Delivery) Enter(ctx context.Context, wait time.Duration) bool {
 		return false
 	}
 	d.held = n
+	d.sending.Store(0)
 	return true
 }
 
@@ -110,12 +113,18 @@ func (d *Delivery) Leave(bytes int64) {
 	d.Resize(bytes)
 }
 
-// Sending disconnects a client that is slow to read its messages while others wait.
+// Sending disconnects a client that is slow to read its messages while others wait. All writes of one receive share
+// one time limit.
 func (d *Delivery) Sending(conn io.Closer) (sent func()) {
 	if d == nil || d.held == 0 {
 		return func() {}
 	}
-	return d.share.Evict(conn, TransferTime(d.held))
+	began := time.Now()
+	stop := d.share.Evict(conn, TransferTime(d.held)-time.Duration(d.sending.Load()))
+	return func() {
+		stop()
+		d.sending.Add(int64(time.Since(began)))
+	}
 }
 
 // Close returns the memory. It may be called repeatedly.

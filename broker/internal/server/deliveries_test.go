@@ -55,3 +55,35 @@ func TestADeliveryCountsForItsEncodedSize(t *testing.T) {
 	d.Close()
 	expect("at the end", 0)
 }
+
+type closeSignal chan struct{}
+
+func (c closeSignal) Close() error {
+	close(c)
+	return nil
+}
+
+func TestWritesOfAReceiveShareOneTimeLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ds := &Deliveries{budget: NewBudget(2 << 20)}
+		ctx, slow := ds.Begin(t.Context(), 2<<20)
+		slow.Enter(ctx, 0)
+		defer slow.Close()
+		ctx, other := ds.Begin(t.Context(), 2<<20)
+		go other.Enter(ctx, time.Minute)
+		closed, began := make(closeSignal), time.Now()
+		for range 20 {
+			sent := slow.Sending(closed)
+			select {
+			case <-closed:
+				if took, limit := time.Since(began), TransferTime(slow.held); took < limit || took > limit+time.Second {
+					t.Errorf("the reader was disconnected after %v, with a limit of %v", took, limit)
+				}
+				return
+			case <-time.After(750 * time.Millisecond):
+			}
+			sent()
+		}
+		t.Error("a slow reader keeps its memory while another waits")
+	})
+}
