@@ -221,8 +221,14 @@ func (t *Topology) topicMissing(q *mq.Queue) bool {
 	return stored == nil || stored.ID != q.ID
 }
 
+// syncMetadata outlasts an election or an overload of the controller, as a wait for the registry does. A publisher has
+// no retriable error, and would lose its connection. The first attempt is shared with other callers.
 func (t *Topology) syncMetadata(ctx context.Context, topic string) error {
-	if !t.route.Sync(ctx) {
+	synced := t.route.Sync(ctx)
+	if synced {
+		return nil
+	}
+	if _, err := t.route.UpToDate(ctx); err != nil {
 		return t.route.CannotTell(api.TopicPartition{Topic: topic})
 	}
 	return nil
