@@ -37,6 +37,7 @@ func (b *Broker) observe() metrics.State {
 		Connections: map[string]int{}}
 	s.Ready = isClosed(b.ready)
 	s.SegmentBuffers = b.files.BufferedBytes()
+	s.FollowerCommits = b.transport.FollowerCommits()
 	b.observeHealth(&s)
 	if !b.healthView().Of(b.cfg.ID).DiskHangs() { // replicas hold locks while they wait for the disk
 		b.replicas.Observe(&s)

@@ -94,7 +94,7 @@ func (c *cluster) listen(addr raft.ServerAddress) *transport.Transport {
 		c.t.Fatal(err)
 	}
 	tr, err := transport.New(transport.Config{
-		Local: addr, Listener: ln, Logger: testLogger(),
+		Local: addr, Listener: ln, Logger: testLogger(), LeaderLag: patience,
 		Resolve: func(to raft.ServerAddress) (string, error) { return c.resolve(addr, to) },
 	})
 	if err != nil {

@@ -201,7 +201,10 @@ func TestFailedLeaderNominatesAnother(t *testing.T) {
 	c := partitiontest.New(t, partitiontest.Options{Configure: slowly})
 	old := c.Leader(1)
 	appendOne(t, old.Replica(1))
+	held := make(chan struct{}) // or the followers could commit the batch first
+	c.Others(old)[0].Disk.Add(vfs.Rule{Op: vfs.OpSync, Glob: "*.log", Until: held})
 	failToSync(t, old)
+	close(held)
 	appendOne(t, c.Leader(1, c.Others(old)...).Replica(1))
 }
 

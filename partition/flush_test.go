@@ -3,7 +3,6 @@ package partition
 import (
 	"context"
 	"errors"
-	"sync"
 	"testing"
 	"time"
 
@@ -19,9 +18,10 @@ func TestCommitWaitsForDisks(t *testing.T) {
 		replicas int
 		slow     func(*cluster) []*node
 	}{
-		"only voter":              {1, func(c *cluster) []*node { return c.nodes }},
-		"leader and one follower": {3, func(c *cluster) []*node { return []*node{c.leader(), c.followers()[0]} }},
-		"both followers":          {3, (*cluster).followers},
+		"only voter":                       {1, func(c *cluster) []*node { return c.nodes }},
+		"leader and one follower":          {3, func(c *cluster) []*node { return []*node{c.leader(), c.followers()[0]} }},
+		"leader and two of four followers": {5, func(c *cluster) []*node { return append(c.followers()[:2], c.leader()) }},
+		"both followers":                   {3, (*cluster).followers},
 		"followers that still have flush=os": {3, func(c *cluster) []*node {
 			for _, n := range c.followers() {
 				s := *n.rep.settings.Load()
@@ -35,12 +35,8 @@ func TestCommitWaitsForDisks(t *testing.T) {
 			c := newCluster(t, tc.replicas)
 			c.fill(1, 10)
 			c.waitReplicated()
-			leader, held := c.leader().rep, make(chan struct{})
-			release := sync.OnceFunc(func() { close(held) })
-			defer release()
-			for _, n := range tc.slow(c) {
-				n.disk.Add(vfs.Rule{Op: vfs.OpSync, Glob: "*.log", Until: held})
-			}
+			leader := c.leader().rep
+			release := holdSyncs(t, tc.slow(c)...)
 			acknowledged := make(chan error, 1)
 			leader.AppendAsync(context.Background(), AppendRequest{Batch: recordtest.Batch(1, 10)},
 				func(_ AppendResult, err error) { acknowledged <- err })
@@ -67,11 +63,13 @@ func TestLeaderLosesWhatItHasSent(t *testing.T) {
 	c.fill(1, 10)
 	c.waitReplicated()
 	leader := c.leader()
+	release := holdSyncs(t, c.followers()[0]) // or the followers could commit the batch first
 	leader.disk.Add(vfs.Rule{Op: vfs.OpSync, Glob: "*.log", Err: errors.New("the disk burns")})
 	_, err := leader.rep.Append(context.Background(), AppendRequest{Batch: recordtest.Batch(1, 10)})
 	if !errors.Is(err, ErrOutcomeUnknown) {
 		t.Fatalf("append: %v", err)
 	}
+	release()
 	leader.crash(nil)
 	leader.disk.Clear()
 	leader.start()

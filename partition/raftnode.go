@@ -111,13 +111,16 @@ type logGuard struct {
 	// quorumTerm is a term in which this replica leads and needs another voter to commit; 0: none is known. A leader's
 	// configuration changes only by entries that it stores. It belongs to raft's main goroutine.
 	quorumTerm uint64
+	// setVoters is transport.Group.SetVoters.
+	setVoters func(term uint64, voters []raft.ServerID)
 }
 
 // StoreLogs implements raft.LogStore. It poisons a log that could not store a configuration. When the log is opened
 // again, it gets the configuration that the others have.
 //
 // Raft takes the entries for durable when StoreLogs returns, but as a rule they are not yet. The transport holds back
-// the answers by which they could be committed until they are (transport.GroupOptions.Flush).
+// the answers by which they could be committed until a majority has them on disk
+// (transport.GroupOptions.Flush).
 func (g *logGuard) StoreLogs(logs []*raft.Log) error {
 	err := g.store(logs)
 	if g.Stored(logs, err) {
@@ -129,6 +132,7 @@ func (g *logGuard) StoreLogs(logs []*raft.Log) error {
 func (g *logGuard) store(logs []*raft.Log) error {
 	alone := g.commitsAlone()
 	if slices.ContainsFunc(logs, func(l *raft.Log) bool { return l.Type == raft.LogConfiguration }) {
+		g.setVoters(g.quorumTerm, nil)
 		g.quorumTerm = 0
 	}
 	if alone {
@@ -159,16 +163,17 @@ func (g *logGuard) commitsAlone() bool {
 	if g.quorumTerm != 0 && g.quorumTerm == term {
 		return false
 	}
-	voters := 0
+	var voters []raft.ServerID
 	for _, s := range node.GetConfiguration().Configuration().Servers {
 		if s.Suffrage == raft.Voter {
-			voters++
+			voters = append(voters, s.ID)
 		}
 	}
-	if voters >= 2 {
+	if len(voters) >= 2 {
 		g.quorumTerm = term
+		g.setVoters(term, voters)
 	}
-	return voters < 2
+	return len(voters) < 2
 }
 
 // DeleteRange implements raft.LogStore. Raft's main goroutine calls it, which is the one that moves the commit index.

@@ -167,6 +167,7 @@ func (r *Replica) openRaft() (err error) {
 		return err
 	}
 	guard.follower = followerSpace{space: r.space, needed: r.group.Needed}
+	guard.setVoters = r.group.SetVoters
 	return r.newRaft(guard)
 }
 

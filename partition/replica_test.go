@@ -453,8 +453,10 @@ func TestPoisonedLog(t *testing.T) {
 	c := newCluster(t, 3)
 	c.fill(5, 100)
 	bad := c.leader()
+	release := holdSyncs(t, c.followers()[0]) // or the followers could commit the batch first
 	bad.disk.Add(vfs.Rule{Op: vfs.OpSync, Err: errors.New("the disk is on fire")})
 	_, err := bad.rep.Append(testContext(t), AppendRequest{Batch: recordtest.Batch(1, 10)})
+	release()
 	if !errors.Is(err, ErrOutcomeUnknown) && !errors.Is(err, ErrFailed) {
 		t.Errorf("append: %v", err)
 	}

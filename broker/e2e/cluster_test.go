@@ -601,9 +601,12 @@ func TestFailedFsyncIsSurvived(t *testing.T) {
 	disk := disks[c.Leader("large", 0)]
 	disk.Add(vfs.Rule{Op: vfs.OpSync, Glob: "*.log", Times: 1, Err: errors.New("the disk says no")})
 	c.Produce("large", 0, strings.Repeat("x", 100<<10)) // a small one does not sync the segment
-	if disk.Hits() == 0 {
-		t.Error("no sync has failed")
-	}
+	c.Eventually("the leader syncs", func() error {
+		if disk.Hits() == 0 {
+			return errors.New("no sync has failed")
+		}
+		return nil
+	})
 	load.AwaitProgress(50)
 	load.StopAndVerify()
 	c.WaitReplicated("t", 0, 1, 2, 3)

@@ -23,6 +23,9 @@ type State struct {
 	Diverged   int         // partitions led here of which a replica is known to differ
 	Suspended  int         // background tasks of replicas on this broker that are suspended
 
+	// FollowerCommits is how often followers have formed a majority before their leader here had synced.
+	FollowerCommits uint64
+
 	// Of the whole cluster, as the metadata here says.
 	ClusterPartitions int
 	ClusterOffline    int // without a leader
@@ -185,6 +188,8 @@ var (
 	descFault      = desc("cluster_fault_seconds",
 		"Duration of each present fault in the cluster: hung_disk, slow_disk, failed_link (to peer), cut_off, "+
 			"manual or recovering.", "fault", "broker", "peer")
+	descFollowerCommits = desc("follower_majority_commits_total",
+		"Times that followers formed a majority before their leader on this broker had synced.")
 )
 
 // Collect implements prometheus.Collector.
@@ -342,6 +347,7 @@ func (c *stateCollector) resources(e emitter, s State) {
 	}
 	e.gauge(descReserve, float64(s.DiskReserve))
 	e.gauge(descBuffers, float64(s.SegmentBuffers))
+	e.ch <- prometheus.MustNewConstMetric(descFollowerCommits, prometheus.CounterValue, float64(s.FollowerCommits))
 	e.flag(descFull, s.DiskFull)
 	e.gauge(descInflight, float64(s.InflightBytes))
 	e.gauge(descInflightMax, float64(s.InflightLimit))

@@ -30,8 +30,10 @@ func TestFollowersReplaceALeaderThatIsHeard(t *testing.T) {
 			release := sync.OnceFunc(func() { close(held) })
 			defer release()
 			sick.Disk.Add(vfs.Rule{Op: vfs.OpSync, Until: held})
-			if l.try(sick, time.Second) == nil {
-				t.Fatal("a leader whose disk hangs has acknowledged a record")
+			_ = l.try(sick, 2*time.Second) // the followers commit it, unless the machine is very busy
+			time.Sleep(time.Second) // transport.Config.LeaderLag
+			if l.try(sick, 200*time.Millisecond) == nil {
+				t.Fatal("a leader whose disk lags beyond the limit has acknowledged a record")
 			}
 			for _, b := range c.Brokers {
 				tell(b.Transport, sick.Addr)

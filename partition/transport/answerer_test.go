@@ -180,7 +180,7 @@ func TestFailedSharedSyncIsNotAcknowledged(t *testing.T) {
 	}
 }
 
-// The leader's sync begins before the follower answers, and raft hears the answer only after it.
+// The leader's sync begins before the follower answers. Without other voters, raft hears the answer only after it.
 func TestLeaderSyncsBesideItsFollower(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		disk := newSharedDisk()
@@ -190,9 +190,6 @@ func TestLeaderSyncsBesideItsFollower(t *testing.T) {
 		eventually(t, "the leader's sync", func() bool { return disk.flushing.Load() == 1 })
 		accept(rpc)
 		eventually(t, "the answer", func() bool { return leader.t.Stats().FramesReceived > 0 })
-		if shared {
-			eventually(t, "the sender's own look at the sync", func() bool { return disk.flushing.Load() == 2 })
-		}
 		mustBePending(t, "the append", done)
 		close(disk.open)
 		mustSucceed(t, "the append", done)

@@ -36,7 +36,7 @@
 //
 // Raft takes an entry for durable when its log's StoreLogs has returned. A group whose log only writes at that point
 // sets GroupOptions.Flush. Then an acknowledgement leaves the follower when the entries are durable there, and reaches
-// the leader's raft when they are durable on the leader, too.
+// the leader's raft when they are durable on the leader, too, or on a majority of other voters (Group.SetVoters).
 //
 // With GroupOptions.PrepareFlush, the small appends of many groups share that wait: one goroutine for each connection
 // on a follower (answerer), and one on the leader (flusher).

@@ -3,44 +3,69 @@ package transport
 import "sync"
 
 // flusher makes the entries durable that the leaders of this broker have just sent. One goroutine waits for the sync
-// that they share, so that each sender has to wait only for its follower.
+// that they share.
 type flusher struct {
 	wake chan struct{}
 
 	mu    sync.Mutex
-	queue []pendingFlush // at most one for each sender
+	queue []pendingFlush // at most one for each group and term
 	ended bool
 }
 
+// pendingFlush makes the log of a term's leader durable up to an index.
 type pendingFlush struct {
-	g     *Group
-	index uint64
+	g           *Group
+	term, index uint64
 }
 
-// beginFlush has the flusher make the log durable up to an index. It returns false if the caller has to do that. In
-// either case the caller learns the outcome from its own call of flush.
-func (g *Group) beginFlush(index uint64) bool {
+// begin hands the flush to the flusher, or to a goroutine of its own. The group's Close waits for it.
+func (p pendingFlush) begin() {
+	g := p.g
+	shared := g.prepareShared(p.index)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.ended {
+		return
+	}
+	g.wg.Add(1)
+	if shared {
+		shared = g.t.flusher.add(p)
+	}
+	if !shared {
+		go p.run()
+	}
+}
+
+// prepareShared hands entries to the next sync that all groups share, and reports whether the flusher may wait for it.
+func (g *Group) prepareShared(index uint64) (shared bool) {
 	if !g.sharesSyncs() || g.opts.Priority { // the flusher may be waiting for many other groups
 		return false
 	}
-	shared := g.opts.PrepareFlush(index)
-	if !shared {
-		return false
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return !g.ended && g.t.flusher.add(g, index)
+	return g.opts.PrepareFlush(index)
 }
 
-// add queues a flush, for which the group's Close will wait. It returns false if the flusher has ended.
-func (f *flusher) add(g *Group, index uint64) bool {
+// run waits for the disk, and begins the flush of what was sent meanwhile.
+func (p pendingFlush) run() {
+	g := p.g
+	defer g.wg.Done()
+	if err := g.flush(p.index); err != nil {
+		g.durability.fail(err)
+		return
+	}
+	next := g.durability.noteFlushed(p.term, g.t.now())
+	if next != 0 {
+		pendingFlush{g, p.term, next}.begin()
+	}
+}
+
+// add queues a flush. It returns false if the flusher has ended.
+func (f *flusher) add(p pendingFlush) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.ended {
 		return false
 	}
-	g.wg.Add(1)
-	f.queue = append(f.queue, pendingFlush{g, index})
+	f.queue = append(f.queue, p)
 	if len(f.queue) == 1 {
 		tell(f.wake)
 	}
@@ -67,8 +92,7 @@ func (f *flusher) run(stop <-chan struct{}) {
 		}
 		round = f.take(round[:0], end)
 		for _, p := range round {
-			_ = p.g.flush(p.index) // a failure is final, so the sender gets it too
-			p.g.wg.Done()
+			p.run()
 		}
 		clear(round)
 	}

@@ -53,7 +53,7 @@ type GroupOptions struct {
 	Start func() (index, term uint64)
 	// Flush returns when the log is durable up to an index. It is for a log whose StoreLogs does not wait for the disk;
 	// nil: StoreLogs does. A follower calls it before it acknowledges entries. A leader calls it when it has sent
-	// entries, and before raft hears the answer. So raft counts no follower for an entry that is not on the disks of both.
+	// entries. Its raft hears an answer only after that, or when followers are a majority (Group.SetVoters).
 	Flush func(index uint64) error
 	// PrepareFlush is the first half of Flush, and must not block. It returns true if Flush will wait for no more than
 	// a sync that it shares with other groups. One goroutine then answers the appends of all these groups. It may be nil.
@@ -105,6 +105,8 @@ type Group struct {
 	proven    proven                 // see prove
 	// followers are how far they are.
 	followers followers
+	// durability decides when raft may see their answers.
+	durability durability
 
 	mu      sync.Mutex // held by whoever sends to consumer
 	closed  chan struct{}
@@ -131,6 +133,8 @@ func (t *Transport) Group(id GroupID, opts GroupOptions) (*Group, error) {
 		closed:   make(chan struct{}),
 		far:      map[raft.ServerID]bool{},
 	}
+	g.durability.lagMax = t.cfg.LeaderLag
+	g.durability.changed.L = &g.durability.mu
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed {
@@ -159,6 +163,7 @@ func (g *Group) Close() error {
 		close(g.closed)
 	}
 	g.mu.Unlock()
+	g.durability.fail(errStopped)
 	g.t.mu.Lock()
 	if g.t.groups[g.id] == g {
 		delete(g.t.groups, g.id)
@@ -236,7 +241,7 @@ func (g *Group) AppendEntries(
 }
 
 // appendOnce sends one frame's worth of entries and waits for the answer. This disk works meanwhile, and raft hears the
-// answer only when the entries are durable here too.
+// answer only when the entries are durable here too, or on a majority of other voters.
 func (g *Group) appendOnce(
 	id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
@@ -245,33 +250,35 @@ func (g *Group) appendOnce(
 	if err != nil {
 		return err
 	}
-	cl, err := g.sendEntries(c, id, args, newCall(kindAppendReply, resp), false, g.closed)
+	sent := g.newSentAppend(id, args)
+	cl, err := g.sendEntries(c, sent, args, newCall(kindAppendReply, resp), false, g.closed)
 	if err != nil {
 		return err
 	}
-	index := lastIndex(args)
-	begun := g.beginFlush(index)
-	if !begun {
-		_ = g.flush(index) // a failure is final, and is returned below
-	}
+	sent.beginFlush()
 	if err := c.wait(cl, g.closed, errStopped); err != nil {
 		return err
 	}
-	return g.flush(index)
+	if !resp.Success { // raft counts nothing
+		return nil
+	}
+	return sent.awaitDisks()
 }
 
 // sendAppend sends one frame's worth of entries, and returns cl, registered, or frees it. With lazy, the request and
 // its reply may wait to share a write.
 //
-// It returns when the entries are durable here, so this disk works while the follower's does (Raft dissertation,
-// section 10.2.1). Entries that are proposed meanwhile go into the next request together.
+// It returns when the entries are durable here, or on a majority of other voters. Entries that are proposed meanwhile
+// go into the next request together.
 func (g *Group) sendAppend(c *conn, server raft.ServerID, args *raft.AppendEntriesRequest, cl *call, lazy bool,
 	stop <-chan struct{}) (*call, error) {
-	cl, err := g.sendEntries(c, server, args, cl, lazy, stop)
+	sent := g.newSentAppend(server, args)
+	cl, err := g.sendEntries(c, sent, args, cl, lazy, stop)
 	if err != nil {
 		return nil, err
 	}
-	if err := g.flush(lastIndex(args)); err != nil {
+	sent.beginFlush()
+	if err := sent.awaitDisks(); err != nil {
 		c.abandon(cl)
 		cl.free()
 		return nil, err
@@ -305,8 +312,10 @@ func (g *Group) mustSync(flags uint8) bool {
 }
 
 // sendEntries is the half of sendAppend that sends.
-func (g *Group) sendEntries(c *conn, server raft.ServerID, args *raft.AppendEntriesRequest, cl *call, lazy bool,
+func (g *Group) sendEntries(c *conn, sent sentAppend, args *raft.AppendEntriesRequest, cl *call, lazy bool,
 	stop <-chan struct{}) (*call, error) {
+	cl.sent = sent
+	server := sent.server
 	flags := uint8(0)
 	if lazy {
 		flags = flagLazy
@@ -314,7 +323,7 @@ func (g *Group) sendEntries(c *conn, server raft.ServerID, args *raft.AppendEntr
 	if g.stalled() {
 		flags |= flagNeeded
 	}
-	if g.opts.Syncs != nil && g.opts.Syncs() {
+	if g.opts.Syncs != nil && sent.syncs {
 		flags |= flagSync
 	}
 	args, release, err := g.load(c, args, stop)

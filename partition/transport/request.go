@@ -19,6 +19,7 @@ type call struct {
 	err      error
 	done     chan struct{} // receives once, from finish
 	pipeline *pipeline     // is told after done; may be nil
+	sent     sentAppend    // is told of the reply; zero for other requests
 }
 
 var callPool = sync.Pool{New: func() any { return &call{done: make(chan struct{}, 1)} }}
@@ -32,12 +33,16 @@ func newCall(want kind, resp any) *call {
 // free gives the call back. The caller owns it: done was received, or it was abandoned before.
 func (cl *call) free() {
 	cl.resp, cl.err, cl.pipeline = nil, nil, nil
+	cl.sent = sentAppend{}
 	callPool.Put(cl)
 }
 
 func (cl *call) finish(err error) {
 	p := cl.pipeline // the caller may free the call as soon as it is done
 	cl.err = err
+	if err == nil {
+		cl.sent.answered(cl.resp)
+	}
 	cl.done <- struct{}{}
 	if p != nil {
 		p.callDone()

@@ -82,6 +82,7 @@ type Config struct {
 	HeartbeatWindow time.Duration // heartbeats and their replies gather for this long: 40 ms
 	ControlTimeout  time.Duration // votes, heartbeats, TimeoutNow: 2 s
 	AppendTimeout   time.Duration // AppendEntries, until the follower's fsynced answer, besides the transit: 10 s
+	LeaderLag       time.Duration // commits go on for this long while an entry waits for the leader's disk: 1 s
 	SnapshotTimeout time.Duration // longest pause within a snapshot, and for restoring it: 30 s
 	DialTimeout     time.Duration // connect and handshake: 2 s
 	ComplainAfter   time.Duration // a broker that is Alive may be out of reach for so long before that is logged: 15 s
@@ -117,6 +118,7 @@ func (c *Config) setDefaults() {
 	setDefault(&c.HeartbeatWindow, 40*time.Millisecond)
 	setDefault(&c.ControlTimeout, 2*time.Second)
 	setDefault(&c.AppendTimeout, 10*time.Second)
+	setDefault(&c.LeaderLag, defaultLeaderLag)
 	setDefault(&c.SnapshotTimeout, 30*time.Second)
 	setDefault(&c.DialTimeout, 2*time.Second)
 	setDefault(&c.ComplainAfter, 15*time.Second)
@@ -205,6 +207,8 @@ type Transport struct {
 
 	claims  *claimRounds
 	flusher flusher
+	// followerCommits is for FollowerCommits.
+	followerCommits atomic.Uint64
 
 	standings      atomic.Pointer[map[raft.ServerAddress]Standing]
 	deposesStalled atomic.Bool
