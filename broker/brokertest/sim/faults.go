@@ -85,6 +85,8 @@ var faults = map[string]fault{
 	"replace":       replace,
 	"check":         check,
 	"judge":         judge,
+
+	"majority-power": majorityPower,
 }
 
 // versionAt is where the files of a log have their format version, in bytes: behind eight bytes of magic.

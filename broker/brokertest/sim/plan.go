@@ -16,6 +16,8 @@ type Plan struct {
 	Name     string
 	Seed     uint64
 	Founders int
+	// Replicas is the replication factor of the topics that every run has; 0 means 3.
+	Replicas int32
 	// Pace is the pause of a producer between two records.
 	Pace time.Duration
 	// SyncMs are the shortest and the longest time that a sync takes on every disk, in ms; 0, 0: less than 1 ms.
@@ -169,7 +171,7 @@ func (p Plan) startWithin() time.Duration {
 	within := startWithin
 	for _, s := range p.Steps {
 		switch s.Fault {
-		case "stall-disk", "slow-disk", "slow-power", "freeze":
+		case "stall-disk", "slow-disk", "slow-power", "majority-power", "freeze":
 			within += s.For
 		}
 	}
@@ -348,6 +350,7 @@ var kinds = []kind{
 // One in ten has routing, one in eleven has schemas, one in 13 has MQTT, and one in seven has publishing.
 // One in 17 has Pulsar subscriptions, and one in 17 has a stream. One in 17 has partition growth.
 // One in 17 has Pulsar transactions. One in 43 has an Iceberg table, half of them with upserts.
+// One in eight ends with a power failure that only a majority of disks can survive.
 // One in 47 has lasting faults instead of all that, and takes several times as long as the others.
 func Random(seed uint64) Plan {
 	if seed%47 == 46 {
@@ -377,6 +380,9 @@ func Random(seed uint64) Plan {
 	p.Keys = map[uint64]string{17: "delete", 18: "compact"}[seed%19]
 	p.Publishing = seed%7 == 5
 	p.Iceberg, p.Upserts = seed%43 == 42, seed%86 == 85
+	if seed%8 == 3 {
+		p.addMajorityPower(rand.New(rand.NewPCG(seed, 6)))
+	}
 	switch seed % 5 {
 	case 1:
 		p.Shapes = DrawnShapes

@@ -139,6 +139,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		return r.runLoss(fork(rng))
 	}
 	r.work = newWorkload(r.c, r.rec, p.Pace)
+	r.work.replicas = p.Replicas
 	r.work.flush, r.work.absent, r.work.operated = p.Flush, p.Absent, p.Operated
 	r.work.copies, r.work.careless, r.work.jobs, r.work.queue = p.Copies, p.Careless, p.Jobs, p.Queue
 	r.work.extra, r.backups = p.Extra, newBackups(p)

@@ -364,6 +364,8 @@ var scenarios = []Plan{
 	seeded(1, icebergFaults()),
 	seeded(1, upsertFaults()),
 	seeded(1, withPressure(onQueue("queue-pressure", working.Priorities, 30*milli))),
+	anyMajority("any-majority", 3),
+	anyMajority("any-majority-of-five", 5),
 }
 
 // The disks of scenarios: syncs take a fraction of a millisecond, or several.

@@ -37,8 +37,10 @@ type workload struct {
 	client *client.Client
 	pace   time.Duration // between two records of one producer
 	flush  string
-	absent Work        // clients that do nothing, as in the plan
-	calm   atomic.Bool // the faults are over: a tenth of the load is enough
+	// replicas is Plan.Replicas.
+	replicas int32
+	absent   Work        // clients that do nothing, as in the plan
+	calm     atomic.Bool // the faults are over: a tenth of the load is enough
 	// copies and careless are as in the plan.
 	copies, careless bool
 	copying          *copying.Work
@@ -158,7 +160,7 @@ func (w *workload) start(rng *rand.Rand) (err error) {
 		return err
 	}
 	for topic, n := range map[string]int32{eventsTopic: eventsPartitions, condTopic: 1, trimTopic: 1} {
-		spec := client.TopicSpec{Name: topic, Partitions: n, ReplicationFactor: 3,
+		spec := client.TopicSpec{Name: topic, Partitions: n, ReplicationFactor: max(w.replicas, 3),
 			Settings: map[string]string{"segment.bytes": "65536"}}
 		if w.flush != "" {
 			spec.Settings["flush"] = w.flush
