@@ -1,10 +1,12 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
+	"runtime"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -190,6 +192,10 @@ func (b *Broker) openStable(context.Context) error {
 	return nil
 }
 
+// coresPerDataConnection keeps the goroutines of each data connection well below one core. More connections would
+// share fewer writes.
+const coresPerDataConnection = 4
+
 func (b *Broker) openTransport(context.Context) error {
 	cfg := transport.Config{
 		Local: metadata.ServerAddress(b.cfg.ID), ClusterID: b.identity.ClusterID, Learned: b.identity.Learn,
@@ -198,6 +204,7 @@ func (b *Broker) openTransport(context.Context) error {
 		Listener: b.peerLn, Dial: b.cfg.Seams.DialPeer, Resolve: b.resolve, Alive: b.peerAlive,
 		Logger:                b.log.Named("transport"),
 		CatchUpBytesPerSecond: b.cfg.CatchUpBytesPerSecond,
+		DataConnections:       cmp.Or(b.cfg.Seams.DataConnections, runtime.GOMAXPROCS(0)/coresPerDataConnection),
 
 		MaxQueuedBytes: b.plan().ReplicationIn, MaxSendBytes: b.plan().ReplicationOut, MaxCallBytes: b.plan().PeerCalls,
 	}

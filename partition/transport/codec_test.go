@@ -206,7 +206,8 @@ func TestSmallMessages(t *testing.T) {
 	hello2, err = decodeHello(body[:len(body)-len(hello1.pledged)-2]) // as the first releases send it
 	hello1.pledged = ""
 	check("hello without a pledge", e, hello2, hello1, err)
-	w1 := welcome{refused: true, version: 2, cluster: "c", text: "why", pledged: "p", incarnation: "i", banned: true}
+	w1 := welcome{refused: true, version: 2, cluster: "c", text: "why", pledged: "p", incarnation: "i", banned: true,
+		lanes: 4}
 	body, err = readGreeting(bytes.NewReader(w1.encode()))
 	if err != nil {
 		t.Fatal(err)

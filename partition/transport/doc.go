@@ -9,7 +9,7 @@
 //   - control: votes, pre-votes, TimeoutNow, claims (what a broker says of all groups that it leads, see claims.go),
 //     and raft's own heartbeats of all groups, coalesced into one frame per HeartbeatWindow;
 //   - data: AppendEntries with entries or a commit index, of all groups (in a pipeline, those without entries may wait
-//     for HeartbeatWindow, to share a write);
+//     for HeartbeatWindow, to share a write); there may be several of these, see lanes.go;
 //   - priority: the same for groups with GroupOptions.Priority, whose small entries overtake the data;
 //   - call: broker-to-broker calls (Handle, Call);
 //   - snapshot: one short-lived connection per InstallSnapshot;

@@ -246,7 +246,7 @@ func (g *Group) appendOnce(
 	id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
 	args.Entries = args.Entries[:fitting(args.Entries, g.t.cfg.MaxAppendBytes)]
-	c, err := g.t.connTo(target, g.livePurpose(), g.closed)
+	c, err := g.liveConn(target)
 	if err != nil {
 		return err
 	}

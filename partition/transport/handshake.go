@@ -12,11 +12,11 @@ import (
 //	hello    "FLOTILLA", length u16, { min version u16, max version u16, purpose u8, 0 u8,
 //	                                   cluster ID str, from str, to str, pledged str, incarnation str }
 //	welcome  "FLOTILLA", length u16, { status u8 (0 accepted, 1 refused), banned u8, version u16,
-//	                                   cluster ID str, text str, pledged str, incarnation str }
+//	                                   cluster ID str, text str, pledged str, incarnation str, lanes u8 }
 //
 // Bytes after the fields known here are ignored, so that a later release may add some; "pledged" and "incarnation"
 // were added so, and are absent in what older releases send. "banned" is 1 if the dialler's incarnation is the reason
-// for a refusal. The acceptor chooses the highest version that both speak.
+// for a refusal. The acceptor chooses the highest version that both speak. "lanes" is absent if it is 1.
 const (
 	magic         = "FLOTILLA"
 	minVersion    = 1
@@ -39,6 +39,9 @@ const (
 )
 
 func (p purpose) String() string {
+	if p.furtherLane() {
+		p = purposeData
+	}
 	switch p {
 	case purposeControl:
 		return "control"
@@ -55,6 +58,8 @@ func (p purpose) String() string {
 	}
 	return fmt.Sprintf("purpose %d", uint8(p))
 }
+
+func (p purpose) known() bool { return p >= purposeControl && p <= purposePriority || p.furtherLane() }
 
 type hello struct {
 	min, max uint16
@@ -75,6 +80,7 @@ type welcome struct {
 
 	incarnation string
 	banned      bool
+	lanes       uint8 // the data connections that the acceptor wants; 0 means 1
 }
 
 func (h hello) encode() []byte {
@@ -111,7 +117,12 @@ func (w welcome) encode() []byte {
 	e.str([]byte(w.cluster))
 	e.str([]byte(w.text))
 	e.str([]byte(w.pledged))
-	e.added(w.incarnation)
+	if w.lanes > 1 {
+		e.str([]byte(w.incarnation))
+		e.u8(w.lanes)
+	} else {
+		e.added(w.incarnation)
+	}
 	return greeting(e.b)
 }
 
@@ -124,6 +135,9 @@ func decodeWelcome(b []byte) (welcome, error) {
 	w.text = string(d.str())
 	w.pledged = d.added()
 	w.incarnation = d.added()
+	if len(d.b) > 0 {
+		w.lanes = d.u8()
+	}
 	return w, d.err
 }
 
@@ -171,7 +185,7 @@ func readGreeting(r io.Reader) ([]byte, error) {
 // teaches this broker nothing.
 func (t *Transport) answerHello(h hello, impostor error) welcome {
 	w := welcome{version: min(h.max, maxVersion), cluster: t.clusterID(), pledged: t.pledged(),
-		incarnation: t.cfg.Incarnation}
+		incarnation: t.cfg.Incarnation, lanes: uint8(t.cfg.DataConnections)}
 	switch {
 	case impostor != nil:
 		w.text = impostor.Error()
@@ -181,8 +195,10 @@ func (t *Transport) answerHello(h hello, impostor error) welcome {
 	case h.max < t.oldestVersion():
 		w.text = fmt.Sprintf("broker %s was upgraded and cannot work with the release of broker %s: upgrade broker %s too",
 			t.cfg.Local, h.from, h.from)
-	case h.purpose < purposeControl || h.purpose > purposePriority:
+	case !h.purpose.known():
 		w.text = fmt.Sprintf("broker %s does not know connections for %s", t.cfg.Local, h.purpose)
+	case h.purpose.furtherLane() && int(h.purpose-purposeLanes) >= t.cfg.DataConnections:
+		w.text = fmt.Sprintf("broker %s accepts at most %d data connections", t.cfg.Local, t.cfg.DataConnections)
 	case h.from == "" || h.from == t.cfg.Local:
 		w.text = fmt.Sprintf("a second broker says that it is broker %q", h.from)
 	case h.to != t.cfg.Local:

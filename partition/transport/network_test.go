@@ -97,6 +97,7 @@ func TestHandshakeRefusals(t *testing.T) {
 		"version": {hello{min: 7, max: 9, purpose: purposeData, from: "1", to: "2"}, "speaks transport versions"},
 		"cluster": {hello{min: 1, max: 1, purpose: purposeData, from: "1", to: "2", cluster: "fleet-b"},
 			"belongs to cluster fleet-a, not to cluster fleet-b"},
+		"lane":           {hello{min: 1, max: 1, purpose: purposeLanes + 1, from: "1", to: "2"}, "at most 1 data"},
 		"wrong broker":   {hello{min: 1, max: 1, purpose: purposeData, from: "1", to: "3"}, "this is broker 2, not broker 3"},
 		"same broker":    {hello{min: 1, max: 1, purpose: purposeData, from: "2", to: "2"}, `says that it is broker "2"`},
 		"purpose":        {hello{min: 1, max: 1, purpose: 99, from: "1", to: "2"}, "does not know connections for"},

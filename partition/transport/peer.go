@@ -62,6 +62,7 @@ type peer struct {
 
 	catchUps chan struct{} // a place for each catch-up frame under way
 	claims   claimsOut
+	lanes    *sendWindows // of all data connections to the peer
 
 	mu          sync.Mutex
 	lines       map[purpose]*line
@@ -91,7 +92,8 @@ func (t *Transport) peer(addr raft.ServerAddress) *peer {
 	if p := t.peers[addr]; p != nil {
 		return p
 	}
-	p = &peer{t: t, addr: addr, lines: map[purpose]*line{}, catchUps: make(chan struct{}, catchUpFrames)}
+	p = &peer{t: t, addr: addr, lines: map[purpose]*line{}, catchUps: make(chan struct{}, catchUpFrames),
+		lanes: t.newSendWindows()}
 	t.peers[addr] = p
 	return p
 }
@@ -232,6 +234,9 @@ func (t *Transport) dial(addr raft.ServerAddress, purpose purpose) (*conn, error
 	_ = nc.SetDeadline(time.Time{})
 	c := newConn(t, nc, br, addr, purpose, true)
 	c.cluster = t.agreedOn(w)
+	if purpose.data() {
+		c.joinLanes(w.lanes)
+	}
 	return c, nil
 }
 
@@ -352,6 +357,11 @@ func (t *Transport) connsWith(addr raft.ServerAddress) (out []*conn) {
 	p := t.peers[addr]
 	for use := purposeControl; use <= purposePriority; use++ {
 		if c := t.inbound[inboundKey{addr, use}]; c != nil {
+			out = append(out, c)
+		}
+	}
+	for lane := 1; lane < t.cfg.DataConnections; lane++ {
+		if c := t.inbound[inboundKey{addr, purposeLanes + purpose(lane)}]; c != nil {
 			out = append(out, c)
 		}
 	}

@@ -28,7 +28,7 @@ func (g *Group) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddres
 	if g.opts.MaxInflight < 2 || g.isFar(id) || g.quiet() {
 		return nil, raft.ErrPipelineReplicationNotSupported
 	}
-	c, err := g.t.connTo(target, g.livePurpose(), g.closed)
+	c, err := g.liveConn(target)
 	if err != nil {
 		return nil, g.failure("pipeline", target, err)
 	}

@@ -14,7 +14,7 @@ func (g *Group) livePurpose() purpose {
 }
 
 // live reports whether a connection carries appends to followers that keep up.
-func (p purpose) live() bool { return p == purposeData || p == purposePriority }
+func (p purpose) live() bool { return p.data() || p == purposePriority }
 
 // receiveWindow bounds the requests that raft has not answered. Groups with priority share a further quarter of
 // MaxQueuedBytes, so that they are not refused because of the others.

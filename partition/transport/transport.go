@@ -71,8 +71,12 @@ type Config struct {
 	MaxSendBytes     int64 // waiting to be sent on one connection, and as much being read for it: 16 MiB
 	MaxCallBytes     int64 // requests of one peer being handled (one may exceed it): twice MaxFrameBytes
 	MaxSnapshotBytes int64 // longest snapshot accepted: 1 GiB
-	MaxConns         int   // accepted connections at a time: 1280
+	MaxConns         int   // accepted connections at a time: 1024, and 256 for each of DataConnections
 	MaxCalls         int   // calls being handled at a time: 256
+
+	// DataConnections is how many connections carry appends to a peer that wants as many: 1, and at most 16. They
+	// share one MaxSendBytes.
+	DataConnections int
 
 	// CatchUpBytesPerSecond bounds what is sent to followers that are far behind, over all groups and peers: 32 MiB;
 	// negative: no bound. It is raised to twice the rate at which the groups led here grow when that is more; see
@@ -110,7 +114,8 @@ func (c *Config) setDefaults() {
 	setDefault(&c.MaxFrameBytes, 64<<20)
 	setDefault(&c.MaxQueuedBytes, 256<<20)
 	setDefault(&c.MaxSnapshotBytes, 1<<30)
-	setDefault(&c.MaxConns, 1280)
+	c.DataConnections = min(max(c.DataConnections, 1), lanesMax)
+	setDefault(&c.MaxConns, 1024+256*c.DataConnections)
 	setDefault(&c.MaxCalls, 256)
 	if c.CatchUpBytesPerSecond == 0 {
 		c.CatchUpBytesPerSecond = defaultCatchUpBytesPerSecond

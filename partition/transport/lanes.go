@@ -1,0 +1,56 @@
+package transport
+
+import (
+	"errors"
+	"math/bits"
+
+	"github.com/hashicorp/raft"
+)
+
+// One goroutine reads, decrypts and verifies all that a connection carries. So brokers with many cores have several
+// data connections to each peer, called lanes. A group's ID decides its lane, which keeps its appends in order.
+//
+// Lane 0 has purposeData, and the peer's welcome on it says how many lanes the peer wants. Older releases say nothing,
+// and get one. All lanes to a peer share one limit of queued bytes.
+const (
+	lanesMax = 16
+	// purposeLanes plus n is the purpose of lane n, from 1 on. The number is the protocol's.
+	purposeLanes purpose = 128
+)
+
+// furtherLane reports whether a connection is a data connection other than the first.
+func (p purpose) furtherLane() bool { return p > purposeLanes && p < purposeLanes+lanesMax }
+
+func (p purpose) data() bool { return p == purposeData || p.furtherLane() }
+
+// laneOf hashes the ID, because the groups that one broker leads often have IDs at equal distances.
+func laneOf(id GroupID, lanes int) int {
+	const multiplier = 0x9E3779B97F4A7C15 // 2^64 divided by the golden ratio
+	hash := uint64(id) * multiplier
+	lane, _ := bits.Mul64((hash^hash>>32)*multiplier, uint64(lanes))
+	return int(lane)
+}
+
+// liveConn returns the connection for the group's appends to a follower that keeps up. Lane 0 replaces a lane that
+// cannot be connected. The connection may change between two requests, as livePurpose explains.
+func (g *Group) liveConn(target raft.ServerAddress) (*conn, error) {
+	first, err := g.t.connTo(target, g.livePurpose(), g.closed)
+	if err != nil {
+		return nil, err
+	}
+	lane := laneOf(g.id, first.lanes)
+	if lane == 0 {
+		return first, nil
+	}
+	c, err := g.t.connTo(target, purposeLanes+purpose(lane), g.closed)
+	if errors.Is(err, ErrUnreachable) {
+		return first, nil
+	}
+	return c, err
+}
+
+// joinLanes makes a dialled data connection one of its peer's lanes. wanted is the number in the peer's welcome.
+func (c *conn) joinLanes(wanted uint8) {
+	c.lanes = max(1, min(c.t.cfg.DataConnections, int(wanted)))
+	c.sendWindows = c.t.peer(c.peer).lanes
+}
