@@ -15,8 +15,9 @@ import (
 // An append that the journal has a record of need not reach its file at once. It waits in the file's buffer, and many
 // appends share one write. Five invariants keep that safe:
 //
-//  1. A buffered byte has a record that a replay would use once its commit is durable. The byte enters the buffer
-//     before the record enters the commit, and settle writes all buffers before it syncs the files.
+//  1. A buffered byte has a record that a replay would use once its commit is durable. The buffer is listed before
+//     the record enters the commit, and stays locked until it has the byte. settle writes all listed buffers before it
+//     syncs the files.
 //  2. A buffer lies in preallocated space. So a full disk refuses the append, not the late write, and the size of the
 //     file does not depend on the buffer.
 //  3. Reads see the buffer.
@@ -36,7 +37,7 @@ type chunk [chunkBytes]byte
 var chunks = sync.Pool{New: func() any { return new(chunk) }}
 
 // buffers are those of all files. Locks are taken in the order buffers.writing, buffer.writing, FS.mu, buffer.mu,
-// buffers.mu. Only the first two are held during I/O.
+// and then buffers.mu or ring.mu. Only the first two are held during I/O.
 type buffers struct {
 	limit   int64
 	onError func(path string, err error) // may be nil
@@ -89,20 +90,34 @@ func (f *file) WriteBehind(bufs [][]byte, off int64) (int64, error) {
 	return f.write(bufs, off, true)
 }
 
-// tryBuffer gives a write to the file's buffer and to the journal, or to neither.
+// tryBuffer gives a write to the file's buffer and to the journal, or to neither. It copies the bytes after it has
+// released FS.mu, which all files share.
 func (f *file) tryBuffer(bufs [][]byte, size int, off int64) bool {
-	j, n := f.j, f.n
+	j, b := f.j, &f.n.buffer
 	j.mu.Lock()
-	defer j.mu.Unlock()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	place, ok := f.reserveLocked(size, off)
+	j.mu.Unlock()
+	if ok {
+		place.fill(bufs)
+		b.appendLocked(bufs)
+	}
+	return ok
+}
+
+// reserveLocked makes room for a write in the file's buffer and in the journal. The caller holds FS.mu and buffer.mu.
+func (f *file) reserveLocked(size int, off int64) (place reservation, ok bool) {
+	j, n := f.j, f.n
 	end := off + int64(size)
 	if !n.shares() || size == 0 || end > n.reserved || n.undone(off, end) || !j.admitsLocked(n, size, j.ring.eagerMax()) {
-		return false
+		return place, false
 	}
-	if !n.buffer.add(f, bufs, size, off) {
-		return false
+	ok = n.buffer.growLocked(f, size, off)
+	if ok {
+		place = j.recordLocked(n, size, off)
 	}
-	j.recordLocked(n, bufs, size, off)
-	return true
+	return place, ok
 }
 
 // Preallocate implements vfs.File. A file system that cannot preallocate reports no error, so only the size tells.
@@ -144,10 +159,9 @@ func (b *buffer) bounds() (from, to int64) {
 	return b.from, b.to
 }
 
-// add appends to the buffer, if the bytes follow those in it and there is memory for them. The caller holds FS.mu.
-func (b *buffer) add(f *file, bufs [][]byte, size int, off int64) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+// growLocked makes room for bytes, if they follow those in the buffer and there is memory for them. The caller holds
+// FS.mu, and keeps b.mu until it has appended them.
+func (b *buffer) growLocked(f *file, size int, off int64) bool {
 	if b.all.failing.Load() > 0 {
 		b.all.retrySoon()
 		return false
@@ -165,15 +179,19 @@ func (b *buffer) add(f *file, bufs [][]byte, size int, off int64) bool {
 	for range more {
 		b.chunks = append(b.chunks, chunks.Get().(*chunk))
 	}
-	for _, p := range bufs {
-		for len(p) > 0 {
-			n := copy(b.at(b.to, off+int64(size)), p)
-			p, b.to = p[n:], b.to+int64(n)
-		}
-	}
 	b.owner = f
 	b.listLocked()
 	return true
+}
+
+// appendLocked copies bytes into the room that growLocked has made.
+func (b *buffer) appendLocked(bufs [][]byte) {
+	for _, p := range bufs {
+		for len(p) > 0 {
+			n := copy(b.at(b.to, b.to+int64(len(p))), p)
+			p, b.to = p[n:], b.to+int64(n)
+		}
+	}
 }
 
 // at returns the memory for a range of the file, up to the end of the chunk in which the range begins.

@@ -52,8 +52,11 @@ func (f *file) write(bufs [][]byte, off int64, eager bool) (int64, error) {
 	}
 	written, err := f.File.WriteVecAt(bufs, off)
 	f.j.mu.Lock()
-	f.j.noteLocked(f.n, bufs, int(written), off, eager && err == nil) // a full disk may have taken a part
+	place := f.j.noteLocked(f.n, bufs, int(written), off, eager && err == nil) // a full disk may have taken a part
 	f.j.mu.Unlock()
+	if place.commit != nil {
+		place.fill(bufs)
+	}
 	return written, err
 }
 
@@ -71,23 +74,23 @@ func (n *node) undone(from, to int64) bool {
 	return !n.fresh && !n.gone && (counts(n.cut) || counts(n.last) && from < n.to && to > n.from)
 }
 
-// noteLocked takes a write of size bytes into account.
-func (j *FS) noteLocked(n *node, bufs [][]byte, size int, off int64, eager bool) {
+// noteLocked takes a write of size bytes into account. The caller fills the reservation, unless that is zero.
+func (j *FS) noteLocked(n *node, bufs [][]byte, size int, off int64, eager bool) reservation {
 	most := j.ring.copyMax()
 	n.writes++
 	if n.gone || n.large || n.direct && !n.returning || size == 0 {
-		return
+		return reservation{}
 	}
 	if n.fresh {
 		if off+int64(size) > int64(most) {
 			n.large, n.content = true, nil
-			return
+			return reservation{}
 		}
 		if grow := int(off) + size - len(n.content); grow > 0 {
 			n.content = append(n.content, make([]byte, grow)...)
 		}
 		copyVec(n.content[off:int(off)+size], bufs)
-		return
+		return reservation{}
 	}
 	if eager {
 		most = j.ring.eagerMax()
@@ -96,7 +99,7 @@ func (j *FS) noteLocked(n *node, bufs [][]byte, size int, off int64, eager bool)
 	case !j.admitsLocked(n, size, most):
 		j.setDirectLocked(n)
 	case eager && !n.direct:
-		j.recordLocked(n, bufs, size, off)
+		return j.recordLocked(n, size, off)
 	default:
 		data := make([]byte, size)
 		copyVec(data, bufs)
@@ -104,6 +107,7 @@ func (j *FS) noteLocked(n *node, bufs [][]byte, size int, off int64, eager bool)
 		n.pendingBytes += n.cost(size)
 		j.copied += n.cost(size)
 	}
+	return reservation{}
 }
 
 // cost is at least the size of the record of a write.
@@ -128,8 +132,8 @@ func (j *FS) admitsLocked(n *node, size, most int) bool {
 	return !bulk && n.queued+n.pendingBytes+cost <= most && waiting <= j.ring.size/2 && !j.overtakes(n)
 }
 
-// recordLocked gives the journal a write, behind those that are pending.
-func (j *FS) recordLocked(n *node, bufs [][]byte, size int, off int64) {
+// recordLocked gives the journal a write, behind those that are pending. The caller fills the reservation.
+func (j *FS) recordLocked(n *node, size int, off int64) reservation {
 	if len(n.pending) > 0 {
 		j.commitLocked(n, nil, false)
 	}
@@ -137,7 +141,9 @@ func (j *FS) recordLocked(n *node, bufs [][]byte, size int, off int64) {
 		n.from, n.to, n.writtenBack = off, 0, 0
 	}
 	n.from, n.to = min(n.from, off), max(n.to, off+int64(size))
-	n.added(j.ring.addWrite(j.relLocked(n), off, bufs, size), n.cost(size))
+	place := j.ring.reserveWrite(j.relLocked(n), off, size)
+	n.added(place.commit, n.cost(size))
+	return place
 }
 
 // added notes that a commit has so many more bytes of the file's records.

@@ -74,7 +74,7 @@ func TestEveryCrashWithAPriorityFile(t *testing.T) {
 		congested := 0
 		for step := range 70 {
 			if r.rng.IntN(6) == 0 {
-				r.j.ring.addWrite("other", 0, [][]byte{make([]byte, 4<<10)}, 4<<10)
+				r.j.ring.reserveWrite("other", 0, 4<<10).fill([][]byte{make([]byte, 4<<10)})
 			}
 			if r.j.ring.congested() {
 				congested++

@@ -18,6 +18,8 @@ type commit struct {
 	gone   []string // paths that a replay removes
 	// paths are those of all records, if files are synced one by one.
 	paths []string
+	// filling counts the reservations in frame that have no data yet.
+	filling sync.WaitGroup
 
 	ring  *ring
 	taken atomic.Bool // it has left the queue
@@ -83,6 +85,7 @@ func (r *ring) add(records []record, applies bool) *commit {
 	defer r.mu.Unlock()
 	c := r.nextLocked()
 	for _, rec := range records {
+		c.growLocked(recordHead + len(rec.path) + len(rec.data))
 		r.extendLocked(c, appendRecord(c.frame, rec), rec.path)
 		if rec.kind == kindGone {
 			c.gone = append(c.gone, rec.path)
@@ -95,17 +98,36 @@ func (r *ring) add(records []record, applies bool) *commit {
 	return c
 }
 
-// addWrite is add for the record of one write of size bytes.
-func (r *ring) addWrite(path string, pos int64, bufs [][]byte, size int) *commit {
+// reservation is the place for the data of a record in a commit. The commit is not written before fill, so the caller
+// must neither take a lock nor wait until it has called that.
+type reservation struct {
+	commit *commit
+	data   []byte
+}
+
+func (s reservation) fill(bufs [][]byte) {
+	copyVec(s.data, bufs)
+	s.commit.filling.Done()
+}
+
+// reserveWrite is add for the record of one write of size bytes, which the caller copies without the journal's locks.
+func (r *ring) reserveWrite(path string, pos int64, size int) reservation {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c := r.nextLocked()
-	frame := appendRecordHead(c.frame, kindWrite, path, pos, size)
-	for _, b := range bufs {
-		frame = append(frame, b...)
+	c.growLocked(recordHead + len(path) + size)
+	head := appendRecordHead(c.frame, kindWrite, path, pos, size)
+	r.extendLocked(c, head[:len(head)+size], path)
+	c.filling.Add(1)
+	return reservation{c, c.frame[len(head):]}
+}
+
+// growLocked makes room for n more bytes. The frame must not move while a reservation refers to it.
+func (c *commit) growLocked(n int) {
+	if cap(c.frame)-len(c.frame) < n {
+		c.filling.Wait()
+		c.frame = slices.Grow(c.frame, max(n, len(c.frame)))
 	}
-	r.extendLocked(c, frame, path)
-	return c
 }
 
 // nextLocked returns the commit that takes records.
@@ -191,6 +213,7 @@ func (r *ring) awaitOrLead(c *commit) (leads bool) {
 func (r *ring) writeUpTo(last *commit) {
 	for {
 		c, err := r.takeFirst()
+		c.filling.Wait()
 		if err == nil {
 			err = r.store(c)
 		}
