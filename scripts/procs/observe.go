@@ -54,11 +54,16 @@ func (c *Cluster) Profile(ctx context.Context, i int, what, file string) error {
 }
 
 func (c *Cluster) get(ctx context.Context, i int, path string) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+c.MetricsAddr(i)+path, nil)
+	scheme, web := "http://", http.DefaultClient
+	if c.cfg.TLS != nil {
+		scheme = "https://"
+		web = &http.Client{Transport: &http.Transport{TLSClientConfig: c.cfg.TLS, DisableKeepAlives: true}}
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+c.MetricsAddr(i)+path, nil)
 	if err != nil {
 		return nil, err
 	}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := web.Do(req)
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ package procs
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -57,6 +58,8 @@ type Config struct {
 	// Listeners gives each broker further listeners on free ports. Each is the NAME in a flag --NAME-addr. Hosts must be
 	// nil.
 	Listeners []string
+	// TLS is for the client of Serve, for metrics and for profiles, if the brokers' flags turn TLS on.
+	TLS *tls.Config
 }
 
 // Addresses are where a broker listens, as host:port. Without Kafka, Metrics or AMQP it has no such listener.
@@ -136,7 +139,11 @@ func Serve(ctx context.Context, cfg Config) (*Cluster, *client.Client, error) {
 	err = c.StartAll(ctx)
 	var cl *client.Client
 	if err == nil {
-		cl, err = client.New(c.Addrs())
+		var opts []client.Option
+		if cfg.TLS != nil {
+			opts = append(opts, client.WithTLS(cfg.TLS))
+		}
+		cl, err = client.New(c.Addrs(), opts...)
 	}
 	if err != nil {
 		return nil, nil, errors.Join(err, c.Close())

@@ -33,6 +33,8 @@ type options struct {
 	loads          string
 	duration       time.Duration
 	profiles       string
+	tls            bool
+	security       security
 }
 
 func main() {
@@ -42,6 +44,7 @@ func main() {
 	flag.StringVar(&o.loads, "loads", "single,request,keyed,full", "the loads, separated by commas")
 	flag.DurationVar(&o.duration, "time", 4*time.Second, "how long each load is counted")
 	flag.StringVar(&o.profiles, "profiles", "", "directory for CPU and allocation profiles, which add to the counts")
+	flag.BoolVar(&o.tls, "tls", false, "use TLS for clients and between brokers")
 	flag.Parse()
 	procs.Main("counts", func(ctx context.Context) error { return procs.GuardDisk(ctx, procs.DiskReserve, o.run) })
 }
@@ -54,6 +57,16 @@ func (o options) run(ctx context.Context) error {
 			return err
 		}
 		chosen = append(chosen, l)
+	}
+	if o.tls {
+		dir, err := os.MkdirTemp("", "flotilla-counts-")
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(dir)
+		if o.security, err = newSecurity(ctx, o.binary, dir); err != nil {
+			return err
+		}
 	}
 	printHeader(os.Stdout)
 	for _, l := range chosen {
@@ -73,7 +86,9 @@ func (o options) run(ctx context.Context) error {
 
 // count runs a load on a new cluster.
 func (o options) count(ctx context.Context, l load, build, binary string) (r result, err error) {
-	cluster, admin, err := procs.Serve(ctx, procs.Config{Binary: binary, Brokers: brokers, Kafka: true, Metrics: true})
+	cfg := procs.Config{Binary: binary, Brokers: brokers, Kafka: true, Metrics: true, Wrap: o.security.wrap,
+		TLS: o.security.config}
+	cluster, admin, err := procs.Serve(ctx, cfg)
 	if err != nil {
 		return r, err
 	}
@@ -86,7 +101,7 @@ func (o options) count(ctx context.Context, l load, build, binary string) (r res
 	counters := openCounters(cluster)
 	defer counters.close()
 
-	t := newTraffic(cluster.KafkaAddrs())
+	t := newTraffic(cluster.KafkaAddrs(), o.security.kafka)
 	g, ctx := errgroup.WithContext(ctx)
 	running, stop := context.WithCancel(ctx)
 	g.Go(func() error { return l.run(running, t) })

@@ -12,6 +12,7 @@ import (
 // traffic makes the clients of a load, and counts what they achieve.
 type traffic struct {
 	addrs []string
+	opts  []kgo.Opt // of every client
 
 	mu     sync.Mutex
 	since  time.Time
@@ -26,9 +27,12 @@ type totals struct {
 	latencies        []time.Duration // from the time that a record was due until it was consumed
 }
 
-func newTraffic(addrs []string) *traffic { return &traffic{addrs: addrs, since: time.Now()} }
+func newTraffic(addrs []string, opts []kgo.Opt) *traffic {
+	return &traffic{addrs: addrs, opts: opts, since: time.Now()}
+}
 
 func (t *traffic) client(opts ...kgo.Opt) (*kgo.Client, error) {
+	opts = append(opts, t.opts...)
 	return kgo.NewClient(append(opts, kgo.SeedBrokers(t.addrs...), kgo.DefaultProduceTopic(topic),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.WithHooks(t))...)
 }
