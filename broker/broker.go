@@ -27,6 +27,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"sync"
@@ -43,7 +44,9 @@ import (
 	"github.com/flotilla-log/flotilla/broker/descriptors"
 	"github.com/flotilla-log/flotilla/broker/groups"
 	"github.com/flotilla-log/flotilla/broker/internal/admin"
+	"github.com/flotilla-log/flotilla/broker/internal/base/bufpool"
 	"github.com/flotilla-log/flotilla/broker/internal/base/keyring"
+	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/health/disktime"
@@ -148,6 +151,7 @@ type Broker struct {
 	mirrors      *links.Engine
 
 	producerMemory *records.ProducerMemory
+	buffers        *bufpool.Pool
 	memoryTotal    *pool.Total     // nil without a memory limit
 	overload       *overload.Guard // nil unless memory is also measured
 
@@ -247,6 +251,7 @@ func New(cfg Config) (*Broker, error) {
 		cfg: cfg, log: cfg.Logger, bootstrap: wake.NewNotifier(), disk: disktime.New(),
 		ready: make(chan struct{}), failed: make(chan error, 1), clockCompared: make(chan struct{}),
 	}
+	b.buffers = bufpool.New(cmp.Or(b.plan().SpareBuffers, memlimit.SpareBuffersMax))
 	b.gate = readiness.New(readiness.Config{ID: cfg.ID, Reason: b.whyNotCurrent, Operator: b.isOperator})
 	b.clock = wallclock.NewClock(cfg.Seams.Clock, b.askClocks)
 	b.logGuard.Clock = b.clock

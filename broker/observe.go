@@ -38,6 +38,7 @@ func (b *Broker) observe() metrics.State {
 	s.Ready = isClosed(b.ready)
 	s.SegmentBuffers = b.files.BufferedBytes()
 	s.FollowerCommits = b.transport.FollowerCommits()
+	s.SpareBuffers = b.buffers.Bytes()
 	b.observeHealth(&s)
 	if !b.healthView().Of(b.cfg.ID).DiskHangs() { // replicas hold locks while they wait for the disk
 		b.replicas.Observe(&s)

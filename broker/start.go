@@ -205,6 +205,7 @@ func (b *Broker) openTransport(context.Context) error {
 		Logger:                b.log.Named("transport"),
 		CatchUpBytesPerSecond: b.cfg.CatchUpBytesPerSecond,
 		DataConnections:       cmp.Or(b.cfg.Seams.DataConnections, runtime.GOMAXPROCS(0)/coresPerDataConnection),
+		Buffers:               b.buffers,
 
 		MaxQueuedBytes: b.plan().ReplicationIn, MaxSendBytes: b.plan().ReplicationOut, MaxCallBytes: b.plan().PeerCalls,
 	}

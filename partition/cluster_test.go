@@ -43,6 +43,8 @@ type cluster struct {
 	nodes  []*node
 	first  []raft.Server // the group begins with these
 
+	buffers erasingBuffers
+
 	mu    sync.Mutex
 	addrs map[raft.ServerAddress]string
 	cut   map[raft.ServerAddress]bool
@@ -94,7 +96,7 @@ func (c *cluster) listen(addr raft.ServerAddress) *transport.Transport {
 		c.t.Fatal(err)
 	}
 	tr, err := transport.New(transport.Config{
-		Local: addr, Listener: ln, Logger: testLogger(), LeaderLag: patience,
+		Local: addr, Listener: ln, Logger: testLogger(), LeaderLag: patience, Buffers: &c.buffers,
 		Resolve: func(to raft.ServerAddress) (string, error) { return c.resolve(addr, to) },
 	})
 	if err != nil {

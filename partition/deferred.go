@@ -33,6 +33,13 @@ func (g *logGuard) GetLog(index uint64, out *raft.Log) error {
 
 func (g *logGuard) read(index uint64, out *raft.Log) error {
 	node := g.Node()
+	if node != nil && node.State() == raft.Follower {
+		// The state machine keeps nothing of a batch without extensions, so the batch's buffer can be recycled.
+		if borrowed := g.Log.BorrowBatch(index, out); borrowed {
+			transport.MarkBorrowed(out)
+			return nil
+		}
+	}
 	if node == nil || index > node.AppliedIndex() || node.State() != raft.Leader {
 		return g.Log.GetLog(index, out)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/flotilla-log/flotilla/partition/transport"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
 
@@ -82,6 +83,7 @@ func (f *fsm) applyLocked(logs []*raft.Log, out []any, sum *applySummary) error 
 			return err
 		}
 		f.state.noteMarks(raftlog.Index(l.Index))
+		transport.UnmarkBorrowed(l)
 		res, err := f.state.apply(l)
 		if err != nil {
 			return err

@@ -138,7 +138,7 @@ func (r *Replica) openLog() (err error) {
 		FS: r.cfg.FS, Dir: r.cfg.Dir, SegmentBytes: s.SegmentBytes, SegmentAge: s.SegmentAge, Durability: s.Flush,
 		TailCacheBytes: r.cfg.Limits.TailCacheBytes, TailBudget: r.cfg.TailBudget, Priority: r.cfg.hasPriority(),
 		Logger: r.logger.With("partition", r.cfg.Name), Now: r.cfg.Now, OnFailure: r.fail,
-		OnSync: r.cfg.Meter.Synced, OnRepair: func(string) { r.cfg.Meter.Repaired() },
+		OnSync: r.cfg.Meter.Synced, OnRepair: func(string) { r.cfg.Meter.Repaired() }, Recycle: r.cfg.Transport.Recycle,
 	})
 	return err
 }
@@ -159,6 +159,7 @@ func (r *Replica) openRaft() (err error) {
 	r.space = &spaceGuard{log: r.log, reserve: r.cfg.Limits.ReserveBytes}
 	guard := &logGuard{Log: r.log}
 	r.group, err = r.cfg.Transport.Group(r.cfg.Group, transport.GroupOptions{ServerID: r.cfg.LocalID,
+		OwnBuffer:     r.log.OwnBuffer,
 		CheckResponse: guard.CheckResponse, Stalled: r.stalled, PayloadSum: r.log.PayloadSum, Load: r.log.GetLog,
 		HasEntry: r.log.Holds, Start: r.log.Start, Flush: r.log.Flush, PrepareFlush: r.log.PrepareFlush,
 		Syncs: r.log.Syncs, Sync: r.log.Sync, ApplyEvery: followerApplyEvery,

@@ -101,7 +101,7 @@ func (s *state) tickWriting() {
 	s.lastBatch = s.clock
 }
 
-// applyBatch accepts the batch or leaves everything as it is.
+// applyBatch accepts the batch or leaves everything as it is. It must not keep l.Data, which may be recycled.
 func (s *state) applyBatch(l *raft.Log) (applyResult, error) {
 	after, ok := raftlog.Accept(l, s.next)
 	if !ok {

@@ -24,7 +24,7 @@ func Open(opts Options) (*Log, error) {
 		rewriting: newGate(), adm: newGate(), wmu: newGate(), smu: newGate(),
 		fs: opts.FS, dir: filepath.Clean(opts.Dir), logger: opts.Logger, now: opts.Now, maxEntry: opts.MaxEntryBytes,
 		onFailure: opts.OnFailure, onSync: opts.OnSync, onRepair: opts.OnRepair, priority: opts.Priority,
-		tail: tailCache{limit: opts.TailCacheBytes, budget: opts.TailBudget},
+		tail: tailCache{limit: opts.TailCacheBytes, budget: opts.TailBudget, recycle: opts.Recycle},
 	}
 	l.settings.Store(&settings{opts.SegmentBytes, opts.SegmentAge, opts.Durability})
 	l.lock, err = l.fs.Lock(l.path(lockName))

@@ -39,6 +39,9 @@ type Options struct {
 	TailCacheBytes int64
 	// TailBudget bounds them together with those of other logs; nil means that there are no others.
 	TailBudget *TailBudget
+	// Recycle gets those buffers of OwnBuffer that nothing refers to any more. It must neither block nor call the log.
+	// It may be nil.
+	Recycle func(buffer []byte)
 	// MaxEntryBytes bounds one entry (data and extensions). 0 means 64 MiB, at most 1 GiB.
 	MaxEntryBytes int
 	// Logger; nil means none.

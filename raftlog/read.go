@@ -57,6 +57,7 @@ func (l *Log) getCached(i Index, out *raft.Log) (cached bool, start startRecord,
 	defer l.mu.RUnlock()
 	e := l.tail.get(i)
 	if e != nil {
+		l.tail.share(e.log.Index)
 		*out = e.log
 	}
 	return e != nil, l.start, l.last
@@ -68,7 +69,7 @@ func (l *Log) PayloadSum(index uint64, payload []byte) (sum uint32, known bool) 
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	e := l.tail.get(Index(index))
-	if e == nil || e.sum == 0 || len(payload) == 0 || len(e.log.Data) != len(payload) || &e.log.Data[0] != &payload[0] {
+	if e == nil || e.sum == 0 || !e.holds(payload) {
 		return 0, false
 	}
 	return e.sum, true

@@ -17,6 +17,9 @@ type tailEntry struct {
 	log           raft.Log
 	before, after record.Offset
 	sum           uint32 // CRC of log.Data as it was written; 0: not known
+	// buffer holds the data of the entries from bufferFirst up to this one; see OwnBuffer. It may be nil.
+	buffer      []byte
+	bufferFirst uint64
 }
 
 func (e *tailEntry) cost() int64 {
@@ -32,6 +35,8 @@ type tailCache struct {
 	head    int
 
 	unneeded atomic.Uint64 // see Log.Unneeded; it needs no lock
+	shared   atomic.Uint64 // see share
+	recycle  func([]byte)  // Options.Recycle
 }
 
 func (t *tailCache) live() []tailEntry { return t.entries[t.head:] }
@@ -76,6 +81,9 @@ func (t *tailCache) halve() {
 func (t *tailCache) dropOldest() {
 	e := &t.entries[t.head]
 	t.resize(t.bytes - e.cost())
+	if t.mayRecycle(e) {
+		t.recycle(e.buffer)
+	}
 	*e = tailEntry{} // let go of the bytes
 	t.head++
 }
@@ -129,6 +137,9 @@ func (t *tailCache) read(from, limit record.Offset, maxBytes int) record.Read {
 	live = live[sort.Search(len(live), func(k int) bool { return live[k].after > from }):]
 	if n := countBatches(live, limit, maxBytes); n > 0 {
 		c.res.Batches = make([][]byte, 0, n)
+	}
+	if len(live) > 0 {
+		t.share(live[len(live)-1].log.Index)
 	}
 	for i := range live {
 		e := &live[i]

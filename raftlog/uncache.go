@@ -30,5 +30,5 @@ func (l *Log) durableEnds(from, before Index) map[*segment]int64 {
 }
 
 // Unneeded says that nobody is likely to read the entries up to an index. They leave the tail cache as newer ones come,
-// but for a few kilobytes. It does not wait.
+// but for a few kilobytes. It does not wait. It also ends the loans of BorrowBatch up to that index.
 func (l *Log) Unneeded(upTo Index) { l.tail.unneeded.Store(uint64(upTo)) }

@@ -321,7 +321,7 @@ func (c *conn) readLoop() {
 	limit := c.frameLimit()
 	var head [headerSize]byte
 	for c.frameBuffered() || c.beforeRead() {
-		h, payload, err := readFrameWith(c.br, &head, limit)
+		h, payload, err := readFrameWith(c.br, &head, limit, c.t.cfg.Buffers)
 		if err == nil {
 			c.arrived()
 			c.t.stats.FramesReceived.Add(1)

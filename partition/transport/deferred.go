@@ -30,8 +30,11 @@ func Defer(l *raft.Log, size int) {
 	l.Data, l.Extensions = nil, binary.LittleEndian.AppendUint64([]byte(deferMark), uint64(size))
 }
 
-// deferred returns the size of a deferred entry.
+// deferred returns the size of a deferred or borrowed entry.
 func deferred(l *raft.Log) (size int, ok bool) {
+	if borrowed(l) {
+		return len(l.Data), true
+	}
 	n := len(deferMark)
 	if len(l.Data) > 0 || len(l.Extensions) != n+8 || string(l.Extensions[:n]) != deferMark {
 		return 0, false

@@ -203,11 +203,11 @@ func bytesFrame(h header, b []byte) *frame {
 // readFrame reads one frame whose payload is at most limit bytes. The payload is a fresh slice that the
 // caller owns. It returns an error wrapping errMalformed for anything but an I/O error.
 func readFrame(r io.Reader, limit int) (header, []byte, error) {
-	return readFrameWith(r, new([headerSize]byte), limit)
+	return readFrameWith(r, new([headerSize]byte), limit, nil)
 }
 
-// readFrameWith is readFrame with a buffer for the header.
-func readFrameWith(r io.Reader, raw *[headerSize]byte, limit int) (header, []byte, error) {
+// readFrameWith is readFrame with a buffer for the header, and a pool for appends, which may be nil.
+func readFrameWith(r io.Reader, raw *[headerSize]byte, limit int, buffers Buffers) (header, []byte, error) {
 	if _, err := io.ReadFull(r, raw[:]); err != nil {
 		return header{}, nil, err
 	}
@@ -215,7 +215,7 @@ func readFrameWith(r io.Reader, raw *[headerSize]byte, limit int) (header, []byt
 	if int64(h.length) > int64(limit) {
 		return h, nil, fmt.Errorf("%w: payload of %d bytes, at most %d are allowed here", errMalformed, h.length, limit)
 	}
-	payload := make([]byte, h.length)
+	payload := newPayload(h, buffers)
 	if _, err := io.ReadFull(r, payload); err != nil {
 		return h, nil, noEOF(err)
 	}

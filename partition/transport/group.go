@@ -43,6 +43,9 @@ type GroupOptions struct {
 	// Load reads an entry that Defer was called for. It must be there if entries are deferred. What it returns is not
 	// kept.
 	Load func(index uint64, out *raft.Log) error
+	// OwnBuffer is given the memory of a request's entries when raft and the transport have finished with the request.
+	// The new owner may pass it to Transport.Recycle. OwnBuffer must not block; it may be nil.
+	OwnBuffer func(entries []*raft.Log, buffer []byte)
 	// HasEntry tells whether the log holds the entry of an index and a term. A leader's snapshot of such an entry is
 	// not given to raft: the answer is that it is there, after which the leader goes on with what is behind it (Raft
 	// paper, figure 13, step 6; hashicorp/raft would replace the log by the snapshot). It may read the disk. Nil: it

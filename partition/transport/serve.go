@@ -28,6 +28,8 @@ type served struct {
 	h     header
 	size  int64
 	to    replier
+	// buffer is the payload of an append, which the request refers to.
+	buffer []byte
 
 	group    *Group
 	apart    bool // a goroutine of its own answers it
@@ -46,6 +48,7 @@ func newServed(h header, command any, size int, to replier) *served {
 
 // free gives back a request that raft has answered, so that nobody will send on reply again.
 func (s *served) free() {
+	s.passBuffer()
 	*s = served{reply: s.reply}
 	servedPool.Put(s)
 }
@@ -63,7 +66,9 @@ func (c *conn) serveAppend(h header, payload []byte) error {
 	if err != nil {
 		return fmt.Errorf("append entries of raft group %d: %w", h.group, err)
 	}
-	c.t.deliver(newServed(h, req, len(payload), c))
+	s := newServed(h, req, len(payload), c)
+	s.buffer = payload
+	c.t.deliver(s)
 	return nil
 }
 

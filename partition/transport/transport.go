@@ -77,6 +77,8 @@ type Config struct {
 	// DataConnections is how many connections carry appends to a peer that wants as many: 1, and at most 16. They
 	// share one MaxSendBytes.
 	DataConnections int
+	// Buffers has the memory in which appends arrive; nil: each is allocated.
+	Buffers Buffers
 
 	// CatchUpBytesPerSecond bounds what is sent to followers that are far behind, over all groups and peers: 32 MiB;
 	// negative: no bound. It is raised to twice the rate at which the groups led here grow when that is more; see

@@ -14,6 +14,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/batching"
+	"github.com/flotilla-log/flotilla/broker/internal/base/bufpool"
 	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
@@ -42,6 +43,8 @@ type Config struct {
 	// Memory and Unauthenticated are shared by all servers of a broker.
 	Memory          *Budget
 	Unauthenticated *preauth.Limiter
+	// Buffers has memory for requests. It may be nil.
+	Buffers *bufpool.Pool
 	// Batching asks busy producers for larger batches. It may be nil.
 	Batching *batching.Policy
 	// Plan sizes the buffers of a broker that has a memory limit.

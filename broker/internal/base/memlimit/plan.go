@@ -20,6 +20,9 @@ const budgetedMin = 384 * mib
 // TablesMin and TablesMax bound Plan.Tables. Without a limit, tables get TablesMax.
 const TablesMin, TablesMax = 32 * mib, 256 * mib
 
+// SpareBuffersMax bounds Plan.SpareBuffers, and applies without a limit.
+const SpareBuffersMax = 32 * mib
+
 // Plan has the size of each buffer in bytes. A zero field leaves the buffer as it is without a limit.
 //
 // A pool that clients fill reaches its size only if Total has the room. The buffers for replication and commits always
@@ -48,6 +51,8 @@ type Plan struct {
 	Responses, Deliveries, StreamMessages, FetchSessions int64
 	// ReplicationIn is for all peers, ReplicationOut and PeerCalls for each.
 	ReplicationIn, ReplicationOut, PeerCalls int64
+	// SpareBuffers is for network buffers that wait to be reused.
+	SpareBuffers int64
 	// StreamWindow is for each gRPC call, and SocketBuffer for each direction of a client connection.
 	StreamWindow, SocketBuffer int64
 
@@ -85,6 +90,7 @@ func For(limit int64) Plan {
 		ReplicationIn:   share(16, 8*mib, 256*mib),
 		ReplicationOut:  share(128, 4*mib, 16*mib),
 		PeerCalls:       share(32, 8*mib, 128*mib),
+		SpareBuffers:    share(128, mib, SpareBuffersMax),
 		StreamWindow:    share(8192, 64*kib, mib),
 		Connections:     int(share(512*kib, 256, 10_000)),
 		AllConnections:  int(share(192*kib, 1024, 1<<30)),

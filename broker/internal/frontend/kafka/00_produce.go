@@ -90,6 +90,8 @@ func (s *service) produceTopic(ctx context.Context, r *request, req *kmsg.Produc
 		}
 		if keptShare*len(batch) < r.size { // or the log's cache would hold the whole request for one small batch
 			batch = append([]byte(nil), batch...)
+		} else {
+			r.buffer = nil
 		}
 		p.left.Add(1)
 		tp := api.TopicPartition{Topic: name, Partition: part.Partition}

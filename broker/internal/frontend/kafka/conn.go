@@ -283,6 +283,9 @@ func (c *conn) next() (*request, error) {
 		c.release(r)
 		return nil, err
 	}
+	if h.key == keyProduce {
+		r.buffer = body
+	}
 	return r, nil
 }
 
@@ -359,7 +362,7 @@ func (c *conn) readBody(key int16, n int) ([]byte, error) {
 		return body, c.charge(c.cost(key, fixedHeader+n))
 	}
 	if c.s.front.Limited() {
-		return c.readReserved(n, c.cost(key, fixedHeader+n))
+		return c.readReserved(key, n, c.cost(key, fixedHeader+n))
 	}
 	charged := int64(fixedHeader)
 	if err := c.charge(charged); err != nil {
@@ -373,7 +376,7 @@ func (c *conn) readBody(key int16, n int) ([]byte, error) {
 			return nil, err
 		}
 		charged += int64(grown - len(body))
-		next := make([]byte, grown)
+		next := c.newBody(key, grown)
 		if err := c.fill(next[copy(next, body):]); err != nil {
 			c.memory.Release(charged)
 			return nil, err
@@ -381,6 +384,14 @@ func (c *conn) readBody(key int16, n int) ([]byte, error) {
 		body = next
 	}
 	return body, nil
+}
+
+// newBody returns n bytes of arbitrary content. Only produce requests give theirs back.
+func (c *conn) newBody(key int16, n int) []byte {
+	if key == keyProduce {
+		return c.s.front.Buffers.Get(n)
+	}
+	return make([]byte, n)
 }
 
 // cost is what a request is charged. Produce requests always count, because a connection can have many in flight.
@@ -392,14 +403,14 @@ func (c *conn) cost(key int16, size int) int64 {
 }
 
 // readReserved is readBody for a limited server.
-func (c *conn) readReserved(n int, cost int64) ([]byte, error) {
+func (c *conn) readReserved(key int16, n int, cost int64) ([]byte, error) {
 	if err := c.charge(cost); err != nil {
 		return nil, err
 	}
 	if cost > 0 && c.in.Buffered() < n {
 		defer c.memory.Evict(c.nc, server.TransferTime(cost))()
 	}
-	body := make([]byte, n)
+	body := c.newBody(key, n)
 	if err := c.fill(body); err != nil {
 		c.memory.Release(cost)
 		return nil, err
@@ -532,6 +543,8 @@ func (c *conn) handle(r *request) bool {
 		if !returned {
 			fill(nil, true)
 		}
+		c.s.front.Buffers.Put(r.buffer)
+		r.buffer = nil
 		return returned
 	}
 	if _, ok := r.msg.(*kmsg.OffsetCommitRequest); ok {

@@ -49,6 +49,8 @@ type request struct {
 	// counts the bytes that were cut from it.
 	large   *largeProduce
 	skipped int
+	// buffer is the memory of a produce request, to be reused. It becomes nil if a partition gets a part of it.
+	buffer []byte
 }
 
 // entry is one API.
