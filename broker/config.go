@@ -322,8 +322,8 @@ type Seams struct {
 	MirrorDial func(ctx context.Context, network, address string) (net.Conn, error)
 	// DialPeer connects to other brokers; nil: net.Dialer.
 	DialPeer func(ctx context.Context, network, addr string) (net.Conn, error)
-	// DataConnections is how many connections carry records to each peer; 0: one for every four cores.
-	DataConnections int
+	// Parallelism is the number of data connections to each peer, and of segment writers; 0: one for every four cores.
+	Parallelism int
 	// PartitionFS holds the partitions' directories; nil: the operating system's files.
 	PartitionFS vfs.FS
 	// FS holds the rest of the data directory, but for the metadata group's files; nil: the operating system's files.

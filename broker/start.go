@@ -142,7 +142,7 @@ func (b *Broker) openJournal(context.Context) error {
 		FS: b.disk.FS(b.cfg.Seams.PartitionFS), Root: filepath.Join(b.cfg.DataDir, partitionsDir),
 		JournalFS: b.disk.FS(b.cfg.Seams.FS), Path: filepath.Join(b.cfg.DataDir, journalFile), Bytes: b.cfg.JournalBytes,
 		OnFailure: func(err error) { b.fail(fmt.Errorf("storing records: %w", err)) }, OnSync: b.metrics.DiskSynced,
-		BufferBytes: b.cfg.Memory.TailCacheBytes / 8,
+		BufferBytes: b.cfg.Memory.TailCacheBytes / 8, Writers: b.parallelism(),
 		OnWriteError: func(path string, err error) {
 			b.log.Error("writing journaled records to their segment; the broker stops if the journal fills up first",
 				"file", path, "error", err)
@@ -192,9 +192,9 @@ func (b *Broker) openStable(context.Context) error {
 	return nil
 }
 
-// coresPerDataConnection keeps the goroutines of each data connection well below one core. More connections would
-// share fewer writes.
-const coresPerDataConnection = 4
+// parallelism is the number of data connections to each peer, and of the goroutines that write the journal's buffers.
+// One for every four cores keeps each well below a core. More connections would share fewer writes.
+func (b *Broker) parallelism() int { return cmp.Or(b.cfg.Seams.Parallelism, runtime.GOMAXPROCS(0)/4) }
 
 func (b *Broker) openTransport(context.Context) error {
 	cfg := transport.Config{
@@ -204,7 +204,7 @@ func (b *Broker) openTransport(context.Context) error {
 		Listener: b.peerLn, Dial: b.cfg.Seams.DialPeer, Resolve: b.resolve, Alive: b.peerAlive,
 		Logger:                b.log.Named("transport"),
 		CatchUpBytesPerSecond: b.cfg.CatchUpBytesPerSecond,
-		DataConnections:       cmp.Or(b.cfg.Seams.DataConnections, runtime.GOMAXPROCS(0)/coresPerDataConnection),
+		DataConnections:       b.parallelism(),
 		Buffers:               b.buffers,
 
 		MaxQueuedBytes: b.plan().ReplicationIn, MaxSendBytes: b.plan().ReplicationOut, MaxCallBytes: b.plan().PeerCalls,

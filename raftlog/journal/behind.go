@@ -40,6 +40,7 @@ var chunks = sync.Pool{New: func() any { return new(chunk) }}
 // and then buffers.mu or ring.mu. Only the first two are held during I/O.
 type buffers struct {
 	limit   int64
+	writers int
 	onError func(path string, err error) // may be nil
 	used    atomic.Int64                 // bytes of chunks; it rises only under FS.mu
 	failing atomic.Int32                 // buffers whose last write failed
@@ -399,16 +400,31 @@ func (s *buffers) onTimer() {
 	_ = s.writeAll() // onError has been told
 }
 
-// writeAll writes all that was buffered before the call, and returns the first error.
-func (s *buffers) writeAll() (err error) {
+// writeAll writes all that was buffered before the call, and returns one of the errors.
+func (s *buffers) writeAll() error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	dirty := s.takeDirty()
-	for _, b := range dirty {
-		err = cmp.Or(err, b.write())
-	}
+	err := writeEach(dirty, s.writers)
 	s.relist(slices.DeleteFunc(dirty, (*buffer).unlist), err == nil)
 	return err
+}
+
+// writeEach divides the buffers among some goroutines, of which the caller is one.
+func writeEach(dirty []*buffer, writers int) error {
+	errs := make([]error, writers)
+	write := func(writer int) {
+		for i := writer; i < len(dirty); i += writers {
+			errs[writer] = cmp.Or(errs[writer], dirty[i].write())
+		}
+	}
+	var others sync.WaitGroup
+	for writer := 1; writer < min(writers, len(dirty)); writer++ {
+		others.Go(func() { write(writer) })
+	}
+	write(0)
+	others.Wait()
+	return cmp.Or(errs...)
 }
 
 // takeDirty empties the list. The caller holds s.writing.

@@ -37,6 +37,19 @@ func (r *ring) openDirect(fsys vfs.FS, path string) {
 	}
 }
 
+// alignLarge moves the place of a large frame of n bytes to the next page, if there is room. The frame is then written
+// without a copy. A replay searches each block for frames, so it passes the gap.
+func (r *ring) alignLarge(pos, n int64) int64 {
+	if r.direct.file == nil || n < pagesMin {
+		return pos
+	}
+	aligned := pageEnd(pos)
+	if at, ok := r.place(pos, aligned-pos+n+block); ok && at == pos { // the block is for an empty frame
+		return aligned
+	}
+	return pos
+}
+
 // writeFrame writes a frame at a position. The caller is the leader.
 func (r *ring) writeFrame(frame []byte, pos int64) error {
 	free := r.size // where the space ends that no replay needs
@@ -57,11 +70,31 @@ func (r *ring) writeFrame(frame []byte, pos int64) error {
 
 func pageEnd(pos int64) int64 { return (pos + pageBytes - 1) / pageBytes * pageBytes }
 
-// write stores a frame, with zeros up to the end of its last page. It reads from journal what it does not remember.
+// write stores a frame, with zeros up to the end of its last page. It may overwrite the frame's spare capacity.
 func (w *pageWriter) write(journal vfs.File, frame []byte, pos int64) error {
 	before := int(pos % pageBytes)
 	used := before + len(frame)
 	size := int(pageEnd(int64(used)))
+	pages := frame
+	if before > 0 || cap(frame) < max(size, pagesMin) {
+		if err := w.beginPages(journal, pos, size); err != nil {
+			return err
+		}
+		pages = append(w.pages[:before], frame...)
+	}
+	clear(pages[used:size])
+	if _, err := w.file.WriteAt(pages[:size], pos-int64(before)); err != nil {
+		return err
+	}
+	w.tail = append(w.tail[:0], pages[used-used%pageBytes:used]...)
+	w.tailEnd = pos + int64(len(frame))
+	return nil
+}
+
+// beginPages gives w.pages room for size bytes, and the part of a page that precedes pos. It reads from journal what it
+// does not remember.
+func (w *pageWriter) beginPages(journal vfs.File, pos int64, size int) error {
+	before := int(pos % pageBytes)
 	if len(w.pages) < size {
 		w.pages = make([]byte, max(pagesMin, 1<<bits.Len(uint(size-1))))
 	}
@@ -70,13 +103,6 @@ func (w *pageWriter) write(journal vfs.File, frame []byte, pos int64) error {
 	} else if n, err := journal.ReadAt(w.pages[:before], pos-int64(before)); n < before {
 		return err
 	}
-	copy(w.pages[before:], frame)
-	clear(w.pages[used:size])
-	if _, err := w.file.WriteAt(w.pages[:size], pos-int64(before)); err != nil {
-		return err
-	}
-	w.tail = append(w.tail[:0], w.pages[used-used%pageBytes:used]...)
-	w.tailEnd = pos + int64(len(frame))
 	return nil
 }
 

@@ -112,3 +112,46 @@ func TestReplayOnTheRealDisk(t *testing.T) {
 	}
 	check(t, j.Close())
 }
+
+// TestLargeFramesLeaveGaps: large frames begin at a page, between small ones that do not, in a journal that is often
+// full. Several goroutines write the buffers.
+func TestLargeFramesLeaveGaps(t *testing.T) {
+	m, rng := vfs.NewMem(), rand.New(rand.NewPCG(1, 1))
+	check(t, m.MkdirAll("/data"))
+	opts := Options{FS: &directDisk{FS: m, t: t}, Root: root, Path: "/data/large", Bytes: 640 << 10,
+		BufferBytes: 1 << 20, Writers: 3}
+	j, err := Open(opts)
+	check(t, err)
+	j.ring.settles = true
+	var files []*appendFile
+	for _, name := range []string{"a", "b", "c", "d"} {
+		files = append(files, createAppendFile(t, j, name, 400<<10))
+	}
+	gaps := 0
+	for round := range 40 {
+		for _, a := range files {
+			check(t, a.append(bytes.Repeat([]byte{byte(1 + round)}, round%2*pagesMin/4+1+rng.IntN(900))))
+		}
+		head, last := j.ring.head, files[3].PrepareSync().(*commit)
+		check(t, last.Wait())
+		if last.pos > head && last.pos == pageEnd(head) {
+			gaps++
+		}
+		opts.FS = m.CrashClone(nil)
+		replayed, err := Open(opts)
+		check(t, err)
+		replayed.Abandon()
+		for _, a := range files {
+			if !a.isIn(t, opts.FS) {
+				t.Fatalf("a crash after round %d has changed %s", round, a.path)
+			}
+		}
+	}
+	if gaps < 10 {
+		t.Errorf("only %d gaps", gaps)
+	}
+	for _, a := range files {
+		check(t, a.Close())
+	}
+	check(t, j.Close())
+}

@@ -43,6 +43,8 @@ type Options struct {
 	// BufferBytes bounds the memory in which the bytes of WriteBehind wait for their files. Beyond it, and with 0, they
 	// are written at once. So they are if FS is a vfs.ReservingFS that reserves nothing in Root.
 	BufferBytes int64
+	// Writers is how many buffers are written to their files at a time; 0 means 1.
+	Writers int
 	// OnWriteError is told when the buffer of a file cannot be written, and not again before that buffer was written or
 	// dropped. It must not call the FS. It may be nil.
 	OnWriteError func(path string, err error)

@@ -17,7 +17,8 @@ import (
 func openRing(opts Options) (*ring, error) {
 	r := &ring{
 		size: opts.Bytes, fail: opts.OnFailure, onSync: opts.OnSync, slots: make(chan struct{}, 1), head: block, floor: block,
-		gone: pathCount{}, buffers: buffers{limit: opts.BufferBytes, onError: opts.OnWriteError},
+		gone:    pathCount{},
+		buffers: buffers{limit: opts.BufferBytes, writers: max(opts.Writers, 1), onError: opts.OnWriteError},
 	}
 	file, err := opts.JournalFS.OpenFile(opts.Path)
 	var data []byte

@@ -264,7 +264,7 @@ func (r *ring) store(c *commit) error {
 	for range 2 {
 		if pos, ok := r.place(r.head, n); ok {
 			if _, ok := r.place(pos+n, block); ok { // an empty frame always has room: it is what makes more
-				return r.put(c, pos)
+				return r.put(c, r.alignLarge(pos, n))
 			}
 		}
 		if err := r.settle(); err != nil {

@@ -159,7 +159,7 @@ func (n *Node) config(l *life) (broker.Config, error) {
 	}
 	cfg.Seams = broker.Seams{
 		PulsarDelayedMax: 1,
-		DataConnections:  int(cfg.ID), // so that pairs of brokers differ, whatever the machine
+		Parallelism:      int(cfg.ID), // so that pairs of brokers differ, whatever the machine
 
 		GRPCListener: grpcLn, PeerListener: peerLn, Gossip: port, Now: n.now, UnsecuredTenants: true,
 		DialPeer: func(ctx context.Context, _, addr string) (net.Conn, error) { return n.c.Net.Dial(ctx, n.IP, addr) },
