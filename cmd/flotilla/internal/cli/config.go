@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/spf13/viper"
@@ -234,12 +236,25 @@ func ReadConfigFile(path string, all []Option) (*viper.Viper, error) {
 	v.SetConfigFile(path)
 	v.SetConfigType(ext)
 	if err := v.ReadConfig(bytes.NewReader(b)); err != nil {
-		return nil, fmt.Errorf("configuration file %s: %w", path, err)
+		return nil, fmt.Errorf("configuration file %s: %w", path, withLine(err, b))
 	}
 	if err := checkKeys(v, path, all); err != nil || ext != "yaml" && ext != "yml" {
 		return v, err
 	}
 	return v, keepTexts(v, b, all)
+}
+
+// withLine adds the line to a syntax error in JSON or TOML. The errors of YAML have it already.
+func withLine(err error, text []byte) error {
+	if e, ok := errors.AsType[*toml.DecodeError](err); ok {
+		line, _ := e.Position()
+		return fmt.Errorf("line %d: %w", line, e)
+	}
+	if e, ok := errors.AsType[*json.SyntaxError](err); ok {
+		before := text[:max(0, e.Offset-1)] // the offset includes the wrong byte
+		return fmt.Errorf("line %d: %w", 1+bytes.Count(before, []byte("\n")), e)
+	}
+	return err
 }
 
 // keepTexts gives options that are texts their values as a YAML file has them. YAML takes a name such as 007 or 1.10
