@@ -269,6 +269,7 @@ func TestBlackBox(t *testing.T) {
 	b.checkGroup()
 	b.checkFormats()
 	b.checkRejections()
+	b.checkHangup()
 	b.checkQueue()
 	b.checkDiagnosis()
 	b.cli(cli.ExitRefused, "log", "verify", b.dataDir(0))

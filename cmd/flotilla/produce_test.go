@@ -86,6 +86,7 @@ func TestInput(t *testing.T) {
 		"times": testTypedTimes, "units": testTypedUnits, "configuration files": testTypedConfig,
 		"encodings": testEncodings, "CSV": testCSV, "CSV timestamps": testCSVTimestamps, "CSV types": testCSVTypes,
 		"CSV to a queue": testQueueCSV, "priorities": testSendPriority,
+		"exports": testExports, "advice": testAdvice, "CSV forms": testCSVForms,
 	} {
 		t.Run(name, func(t *testing.T) { test(&inputTest{t, d.grpc}) })
 	}
@@ -174,7 +175,7 @@ func testWindowsInput(t *inputTest) {
 		}
 	}
 	got = t.produce(cli.ExitBadData, recordcmd.ProduceSummary{Topic: "windows", NextLine: 1}, "a\x00\r\x00\n\x00")
-	t.says(got, "UTF-16", "iconv")
+	t.says(got, "UTF-16", "--encoding utf-16le")
 }
 
 func testFromLine(t *inputTest) {

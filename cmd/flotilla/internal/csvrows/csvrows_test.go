@@ -67,9 +67,9 @@ var refused = map[string]string{
 	"Parts\nMarch\n\na;b\n1;2\n":            "--header-line 4",
 	"Parts,,\nAs of,March,\na,b,c\n1,2,3\n": "--header-line 3",
 	"Parts, March\na;b;c\n1;2;3\n4;5;6\n":   "--header-line 2",
-	"x,12.5\ny,13\n":                        "add a header",
+	"x,12.5\ny,13\n":                        "--columns",
 	"a;b,c\n1;2,5\n":                        "--delimiter",
-	"a,a\n1,2\n":                            "two columns",
+	"a\tb\n\"x\"\t1\n\"y\" z\t2\n":          "line 3: a quote",
 	"a,b\n\"1\n\",2\n3\n":                   "line 4: the row has 1 value",
 	"a,b\nDallas, TX,\n":                    "line 2: the row has 3 values",
 	"a,,b\n1,2,\n":                          "column 2 has a value, but no name",
@@ -89,12 +89,20 @@ func TestRefusalsNameTheCause(t *testing.T) {
 	}
 }
 
+func TestDataIsNotSuggestedAsTheHeader(t *testing.T) {
+	for _, input := range []string{",,a,b\n0,0,x,1\n", "a\tb\n1\tx\t2\n"} {
+		if _, err := readAll(input, Options{}); err == nil || strings.Contains(err.Error(), "--header-line 2") {
+			t.Errorf("%q: %v", input, err)
+		}
+	}
+}
+
 func TestCells(t *testing.T) {
 	const invalid = "invalid"
 	for shape, cells := range map[typed.Shape]map[string]string{
 		Untyped: {"007": `"007"`, "": `""`, " true": `" true"`},
 		{Integer: true}: {"007": "7", " +5 ": "5", "3.0": "3", "": "", "9007199254740993": "9007199254740993",
-			"1.000": invalid, "1.2E+15": invalid, "-": invalid},
+			"1.5e+07": "15000000", "1.23457e+06": invalid, "1.000": invalid, "1.2E+15": invalid, "-": invalid},
 		{Number: true, Null: true}: {"-.5": "-0.5", "1E-3": "1E-3", "0.125": "0.125", "": "null", "1.234": invalid,
 			"1,5": invalid, "$5": invalid},
 		{Integer: true, Text: true}:   {"7": "7", "007": `"007"`},
@@ -116,11 +124,14 @@ func TestCells(t *testing.T) {
 
 // FuzzRows checks that accepted rows are as wide as their header, and that their cells become valid JSON.
 func FuzzRows(f *testing.F) {
+	quotings := []string{"", QuotingDouble, QuotingNone, QuotingBackslash}
 	for input := range refused {
-		f.Add(input)
+		for quoting := range byte(len(quotings)) {
+			f.Add(input, quoting)
+		}
 	}
-	f.Fuzz(func(t *testing.T, input string) {
-		rows, _ := readAll(input, Options{})
+	f.Fuzz(func(t *testing.T, input string, quoting byte) {
+		rows, _ := readAll(input, Options{Quoting: quotings[int(quoting)%len(quotings)]})
 		for _, row := range rows {
 			for _, cell := range row {
 				value, err := Notation{}.JSON(cell, typed.Shape{Null: true, Bool: true, Number: true, Nested: true})

@@ -45,8 +45,8 @@ func (f *feed) extendRow() error {
 		}
 	}
 	if len(f.row)+len(f.ahead[0]) > f.maxRowBytes {
-		return fmt.Errorf("line %d: the row has more than %d bytes (--max-line-bytes), or a quote is never closed",
-			f.rowLine, f.maxRowBytes)
+		return fmt.Errorf("line %d: the row has more than %d bytes (--max-line-bytes), or a quote is never closed "+
+			"(--quoting none)", f.rowLine, f.maxRowBytes)
 	}
 	f.row = append(append(f.row, f.ahead[0]...), '\n')
 	f.dropLine()

@@ -4,14 +4,15 @@ package csvrows
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/csv"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
-	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 // Lines is the input of a Reader.
@@ -27,29 +28,46 @@ type Options struct {
 	Delimiter   rune // 0: detect it
 	HeaderLine  int  // 0: the first row that is not empty, unless it seems to be a title or data
 	MaxRowBytes int
+	Quoting     string // empty: detect it
+	// Columns replace the names on HeaderLine. If that is 0, the file has no header. An empty name omits its column.
+	Columns  []string
+	Warnings *Warnings // may be nil
 }
 
 // Row is a row below the header.
 type Row struct {
-	Line  int      // where the row begins
-	Cells []string // one for each column; nil if the row is empty or invalid
-	Err   error    // why the row is invalid; the rows after it can still be read
+	Line    int      // where the row begins
+	Cells   []string // one for each column; nil if the row is empty or invalid
+	Literal []bool   // for each cell, whether it is quoted or escaped, and so is not a null marker
+	Err     error    // why the row is invalid; the rows after it can still be read
 }
 
 // Reader reads rows in bounded memory.
 type Reader struct {
 	Columns   []string
 	Delimiter rune
+	HasIndex  bool     // the first column has values but no name in the file, as pandas and R write it
+	Repeated  []string // the names that the header has more than once
 
-	header []string // Columns, and "" for each column without a name
-	feed   feed
-	parser *csv.Reader
+	header     []string // Columns, and "" for each column without a name
+	written    []string // the names as the file has them
+	headerLine int      // 0 if the file has no header
+	renamed    bool     // the names are those of Options.Columns
+	feed       feed
+	parser     *csv.Reader
+	warnings   *Warnings
+
+	quoting      string
+	quotedHeader bool
+	sawQuoted    bool // a cell has lost its quotes
+	unquoted     bool // a row has shown that the file has no quoting
 }
 
 // NewReader reads the input up to its header. It returns io.EOF if there is none.
 func NewReader(lines Lines, o Options) (*Reader, error) {
-	r := &Reader{Delimiter: o.Delimiter, feed: feed{lines: lines, maxRowBytes: o.MaxRowBytes}}
-	if err := r.readHeader(o.HeaderLine); err != nil {
+	r := &Reader{Delimiter: o.Delimiter, feed: feed{lines: lines, maxRowBytes: o.MaxRowBytes},
+		quoting: o.Quoting, renamed: o.Columns != nil, warnings: cmp.Or(o.Warnings, &Warnings{To: io.Discard})}
+	if err := r.readHeader(o); err != nil {
 		return nil, err
 	}
 	return r, nil
@@ -57,59 +75,67 @@ func NewReader(lines Lines, o Options) (*Reader, error) {
 
 // Next returns the next row, or io.EOF. After any other error, it is unknown where the next row begins.
 func (r *Reader) Next() (Row, error) {
-	cells, err := r.parse()
+	cells, literal, err := r.parse()
 	row := Row{Line: r.feed.rowLine}
 	if err != nil || countFilled(cells) == 0 {
 		return row, err
 	}
-	row.Cells, row.Err = r.namedCells(cells)
+	row.Err = r.check(cells)
+	if row.Err != nil {
+		return row, nil
+	}
+	row.Cells, row.Literal = cells[:0], literal[:0]
+	for i, cell := range cells {
+		if r.header[i] != "" {
+			row.Cells, row.Literal = append(row.Cells, cell), append(row.Literal, literal[i])
+		}
+	}
 	return row, nil
 }
 
-func (r *Reader) parse() ([]string, error) {
-	f := &r.feed
-	f.row, f.given, f.rowLine = f.row[:0], 0, f.number+1
-	if err := f.extendRow(); err != nil || isBlank(f.row) {
-		return nil, err
+func (r *Reader) check(cells []string) error {
+	if err := CheckText(r.feed.row); err != nil {
+		return err
 	}
-	cells, err := r.parser.Read()
-	if errors.Is(err, csv.ErrBareQuote) { // as in 5" nail, which has one reading if no cell is quoted
-		cells = strings.Split(strings.TrimSuffix(string(f.row), "\n"), string(r.Delimiter))
-		if !slices.ContainsFunc(cells, func(c string) bool { return strings.HasPrefix(strings.TrimSpace(c), `"`) }) {
-			return cells, nil
-		}
-	}
-	if _, ok := errors.AsType[*csv.ParseError](err); ok {
-		return nil, fmt.Errorf(`line %d: a quote is misplaced or never closed: put quotes around the whole value, `+
-			`and write a quote in it as ""`, f.rowLine)
-	}
-	return cells, err
-}
-
-func (r *Reader) namedCells(cells []string) ([]string, error) {
-	if err := textfile.CheckLine(r.feed.row); err != nil {
-		return nil, err
-	}
-	named := make([]string, 0, len(r.Columns))
+	named := 0
 	for i, cell := range cells {
 		switch {
-		case i < len(r.header) && r.header[i] != "":
-			named = append(named, cell)
-		case i < len(r.header) && strings.TrimSpace(cell) != "":
-			return nil, fmt.Errorf("column %d has a value, but no name in the header", i+1)
 		case i >= len(r.header): // even an empty one may have been shifted there by a delimiter in a value
-			return nil, fmt.Errorf("the row has %d values, and the header has %d: put quotes around values that "+
-				"contain %q, and remove any at the end of the row", len(cells), len(r.header), r.Delimiter)
+			return r.tooWide(cells)
+		case r.header[i] != "":
+			named++
+		case !r.renamed && strings.TrimSpace(cell) != "":
+			return fmt.Errorf("column %d has a value, but no name in the header: pass %s", i+1,
+				columnsFlags(r.headerLine, uniqueNames(r.header, 0)))
 		}
 	}
-	if len(named) < len(r.Columns) {
-		return nil, fmt.Errorf("the row has %s, and the header has %d, separated by %q",
-			cli.Count(len(named), "value"), len(r.Columns), r.Delimiter)
+	if named < len(r.Columns) {
+		return fmt.Errorf("the row has %s, and the header has %d, separated by %q",
+			cli.Count(named, "value"), len(r.Columns), r.Delimiter)
 	}
-	if len(named) > 1 && slices.EqualFunc(named, r.Columns, func(c, name string) bool { return nameIn(c) == name }) {
-		return nil, errors.New("the row repeats the header")
+	isName := func(cell, name string) bool { return nameIn(cell) == name }
+	if named > 1 && slices.EqualFunc(trimEmpty(cells), trimEmpty(r.written), isName) {
+		return errors.New("the row repeats the header: remove it, or pass --on-error skip")
 	}
-	return named, nil
+	return nil
+}
+
+func (r *Reader) tooWide(cells []string) error {
+	err := fmt.Errorf("the row has %d values, and the header has %d: put quotes around values that contain %q",
+		len(cells), len(r.header), r.Delimiter)
+	if len(trimEmpty(cells)) > len(r.header) {
+		return err
+	}
+	return fmt.Errorf("%w, or ignore the end of each row with %s", err,
+		columnsFlags(r.headerLine, slices.Concat(r.header, make([]string, len(cells)-len(r.header)))))
+}
+
+// trimEmpty removes the empty cells at the end of a row.
+func trimEmpty(cells []string) []string {
+	for len(cells) > 0 && strings.TrimSpace(cells[len(cells)-1]) == "" {
+		cells = cells[:len(cells)-1]
+	}
+	return cells
 }
 
 // isBlank includes the Ctrl-Z with which some Windows programs end a file.

@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
-	"github.com/flotilla-log/flotilla/proto/units"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/csvrows"
 )
 
 // timestampParser reads the cells of --timestamp-column. It warns once if the topic will not keep a record that old.
 type timestampParser struct {
 	warnings io.Writer
+	notation csvrows.Notation
+	column   string
 	setting  string // the one that limits the age; empty if none does, and after the warning
 	ageMsMax int64
 }
@@ -33,14 +35,13 @@ func newTimestampParser(settings map[string]string) (p timestampParser) {
 }
 
 func (p *timestampParser) parse(cell string, line int) (time.Time, error) {
-	// From the zero time, a relative time such as -1h gives 0, as does a date before 1970.
-	ms, err := units.ParseTime(cell, time.Time{})
-	if err != nil || ms == 0 {
-		return time.Time{}, fmt.Errorf("%.60q is not a time after 1970-01-01 in a known form: write 2026-01-31, "+
-			"2026-01-31 15:04:05 (UTC), RFC 3339 or Unix milliseconds", cell)
+	t, err := p.notation.Timestamp(cell, p.column)
+	if err != nil {
+		return time.Time{}, err
 	}
-	if warning := units.TimeWarning(cell); warning != "" {
-		return time.Time{}, fmt.Errorf("%s, or else a date such as 2026-01-31", warning)
+	ms := t.UnixMilli()
+	if ms <= 0 {
+		return time.Time{}, fmt.Errorf("%.60q is not after 1970-01-01, as a record's timestamp must be", cell)
 	}
 	if p.setting != "" && time.Now().UnixMilli()-ms > p.ageMsMax {
 		cli.Printf(p.warnings, "warning: line %d: the timestamp is older than the topic's %s, so the record may be "+

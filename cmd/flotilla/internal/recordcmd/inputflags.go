@@ -1,8 +1,10 @@
 package recordcmd
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -10,12 +12,52 @@ import (
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/csvrows"
 )
 
 // csvOptions are the flags that need --csv, except for --key-column.
 type csvOptions struct {
 	delimiter, decimalMark, timestampColumn string
 	headerLine                              int
+	columns, quoting, timeZone              string
+	nulls, timeFormats                      []string
+}
+
+func (o *csvOptions) isSet() bool {
+	text := cmp.Or(o.delimiter, o.decimalMark, o.timestampColumn, o.columns, o.quoting, o.timeZone)
+	return text != "" || o.headerLine != 0 || len(o.nulls)+len(o.timeFormats) > 0
+}
+
+// layout parses the flags that say how the file is divided into cells.
+func (o *csvOptions) layout() (l csvrows.Options, err error) {
+	l.HeaderLine, l.Quoting = o.headerLine, o.quoting
+	if !slices.Contains([]string{"", csvrows.QuotingDouble, csvrows.QuotingNone, csvrows.QuotingBackslash}, o.quoting) {
+		return l, cli.UsageErrorf("--quoting %q: use double, none or backslash", o.quoting)
+	}
+	if l.Columns, err = csvrows.ParseColumns(o.columns); err != nil {
+		return l, cli.UsageErrorf("--columns: %w", err)
+	}
+	l.Delimiter, err = parseDelimiter(o.delimiter)
+	if l.Delimiter == '\\' && o.quoting == csvrows.QuotingBackslash {
+		return l, cli.UsageErrorf("--quoting backslash needs another --delimiter than the backslash")
+	}
+	return l, err
+}
+
+// notation parses the flags that say what a cell means.
+func (o *csvOptions) notation() (n csvrows.Notation, err error) {
+	n.DecimalMark, n.Nulls, n.Escaped = o.decimalMark, o.nulls, o.quoting == csvrows.QuotingBackslash
+	if n.Zone, err = csvrows.ParseZone(o.timeZone); err != nil {
+		return n, cli.UsageErrorf("--time-zone %q: use UTC, a name such as Europe/Berlin, or +01:00", o.timeZone)
+	}
+	for _, text := range o.timeFormats {
+		format, err := csvrows.ParseTimeFormat(text)
+		if err != nil {
+			return n, cli.UsageErrorf("--time-format %q: %w", text, err)
+		}
+		n.TimeFormats = append(n.TimeFormats, format)
+	}
+	return n, nil
 }
 
 // InputFlags returns the flags that produce and queue send share, and sets their defaults in o.
@@ -28,12 +70,18 @@ func (o *ProduceOptions) InputFlags() *pflag.FlagSet {
 	fs.StringVar(&o.OnError, "on-error", OnErrorStop, "action on a rejected line: stop or skip")
 	fs.BoolVar(&o.isCSV, "csv", false, "read CSV or TSV with a header, and store each row as a JSON object")
 	fs.StringVar(&o.key.column, "key-column", "", "with --csv: the column that has the key")
-	fs.StringVar(&o.csv.timestampColumn, "timestamp-column", "",
-		"with --csv: the column that has the timestamp, in ISO 8601 (UTC without a zone) or Unix milliseconds")
+	fs.StringVar(&o.csv.timestampColumn, "timestamp-column", "", "with --csv: the column that has the timestamp")
 	fs.StringVar(&o.csv.delimiter, "delimiter", "", "with --csv: the character between columns, or tab; empty: detect it")
 	fs.IntVar(&o.csv.headerLine, "header-line", 0,
 		"with --csv: the line of the header, if a title is above it; 0: the first that is not empty")
 	fs.StringVar(&o.csv.decimalMark, "decimal-mark", "", "with --csv and a subject: the decimal mark, '.' or ','")
+	fs.StringVar(&o.encoding, "encoding", "", "convert the input from this encoding, such as windows-1252")
+	fs.StringVar(&o.csv.columns, "columns", "", "with --csv: names, as a,b, if there is no header, or for --header-line")
+	fs.StringVar(&o.csv.quoting, "quoting", "", "with --csv: double, none or backslash; empty: detect it")
+	fs.StringArrayVar(&o.csv.nulls, "null", nil, "with --csv: a cell that means null; may be repeated")
+	fs.StringArrayVar(&o.csv.timeFormats, "time-format", nil,
+		"with --csv: [COLUMN=]FORMAT, such as %d/%m/%Y or unix-s; may be repeated")
+	fs.StringVar(&o.csv.timeZone, "time-zone", "", "with --csv: the zone of times that name none")
 	o.valueSchema.register(fs, "value")
 	fs.BoolVar(&o.readable, "readable", false,
 		"with a subject: Avro's decimals and durations in quotes are text, never bytes")
@@ -44,10 +92,14 @@ func (o *ProduceOptions) InputFlags() *pflag.FlagSet {
 func (o *ProduceOptions) SetKey(key string) { o.key.fixed = key }
 
 func (o *ProduceOptions) validateInput() error {
+	if _, err := parseEncoding(o.encoding); err != nil {
+		return err
+	}
 	hasSubject := o.keySchema.subject != "" || o.valueSchema.subject != ""
 	switch {
-	case !o.isCSV && (o.csv != csvOptions{} || o.key.column != ""):
-		return cli.UsageErrorf("--key-column, --timestamp-column, --delimiter, --header-line and --decimal-mark need --csv")
+	case !o.isCSV && (o.csv.isSet() || o.key.column != ""):
+		return cli.UsageErrorf("--key-column, --timestamp-column, --delimiter, --header-line, --columns, --quoting, " +
+			"--null, --time-format, --time-zone and --decimal-mark need --csv")
 	case !o.isCSV:
 		return nil
 	case o.key.jsonField != "" || o.key.separator != "" || o.key.regex != "":
@@ -61,8 +113,9 @@ func (o *ProduceOptions) validateInput() error {
 	case o.csv.decimalMark != "" && !hasSubject:
 		return cli.UsageErrorf("--decimal-mark needs --value-subject: without a schema, every cell stays text")
 	}
-	_, err := parseDelimiter(o.csv.delimiter)
-	return err
+	_, layoutErr := o.csv.layout()
+	_, notationErr := o.csv.notation()
+	return cmp.Or(layoutErr, notationErr)
 }
 
 // warnAboutUnused does not refuse these flags, because a configuration file may set them for all runs.

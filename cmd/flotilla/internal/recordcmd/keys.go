@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
-	"github.com/flotilla-log/flotilla/proto/textfile"
+	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/csvrows"
 )
 
 // splitFunc takes a line of input apart into a record's key and value. A nil key is no key. The results may share
@@ -63,7 +63,7 @@ func splitByJSON(field string) (splitFunc, error) {
 		return nil, cli.UsageErrorf("--key-json %q: an empty field name", field)
 	}
 	return func(line []byte) ([]byte, []byte, error) {
-		if err := textfile.CheckLine(line); err != nil {
+		if err := csvrows.CheckText(line); err != nil {
 			return nil, nil, err
 		}
 		raw := json.RawMessage(line)

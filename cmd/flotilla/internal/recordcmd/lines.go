@@ -8,6 +8,8 @@ import (
 	"io"
 
 	"github.com/klauspost/compress/gzip"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 
 	"github.com/flotilla-log/flotilla/proto/textfile"
 )
@@ -15,8 +17,8 @@ import (
 var (
 	// errLineTooLong is what lineReader returns for a line that is too long.
 	errLineTooLong = errors.New("line is too long")
-	errUTF16       = errors.New("line 1 is UTF-16 without a byte-order mark: save the file as UTF-8, or convert it with " +
-		"iconv")
+	errUTF16       = errors.New("line 1 is UTF-16 without a byte-order mark: save the file as UTF-8, or pass " +
+		"--encoding utf-16le or --encoding utf-16be")
 )
 
 const gzipMagic = "\x1f\x8b"
@@ -29,11 +31,18 @@ type lineReader struct {
 	buf    []byte
 	// midLine is set while the rest of a line that is too long is unread.
 	midLine bool
+	// encoding names the one from which the input is converted, if any.
+	encoding string
 }
 
 // newLineReader reads lines of at most maxBytes (without their end) from r, which is decompressed first if it begins as
-// gzip does. Lines are bytes: a caller that parses one checks it with textfile.CheckLine.
-func newLineReader(r io.Reader, maxBytes int) (*lineReader, error) {
+// gzip does. Lines are bytes: a caller that parses one checks it with csvrows.CheckText. A byte-order mark
+// overrides the encoding.
+func newLineReader(r io.Reader, maxBytes int, encodingName string) (*lineReader, error) {
+	encoding, err := parseEncoding(encodingName)
+	if err != nil {
+		return nil, err
+	}
 	br := bufio.NewReaderSize(r, 64<<10)
 	r = br
 	if isGzip(br) {
@@ -43,7 +52,13 @@ func newLineReader(r io.Reader, maxBytes int) (*lineReader, error) {
 		}
 		r = zr
 	}
-	return &lineReader{r: bufio.NewReaderSize(textfile.NewReader(r), 64<<10), max: maxBytes}, nil
+	l := &lineReader{max: maxBytes}
+	if encoding != nil {
+		l.encoding = encodingName
+		r = transform.NewReader(r, unicode.BOMOverride(encoding.NewDecoder()))
+	}
+	l.r = bufio.NewReaderSize(textfile.NewReader(r), 64<<10)
+	return l, nil
 }
 
 // isGzip leaves the input unread, and never waits for more than the first line. An error of the input comes again with
@@ -80,6 +95,8 @@ func (l *lineReader) next() ([]byte, error) {
 			err = fmt.Errorf("%w: %w", err, cause)
 		}
 		return nil, err
+	case l.encoding != "" && bytes.Contains(line, []byte("\ufffd")): // what a decoder writes for invalid bytes
+		return nil, fmt.Errorf("line %d is not valid %s: check --encoding", l.number, l.encoding)
 	case l.number == 1 && isUTF16(line):
 		return nil, errUTF16
 	case l.number == 1 && !ended && hasCRLines(line):

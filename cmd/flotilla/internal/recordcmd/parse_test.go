@@ -100,7 +100,7 @@ func FuzzSplitJSON(f *testing.F) {
 
 func readLines(t *testing.T, r io.Reader, maxBytes int) (lines []string, errs []string) {
 	t.Helper()
-	lr, err := newLineReader(r, maxBytes)
+	lr, err := newLineReader(r, maxBytes, "")
 	if err != nil {
 		return nil, []string{err.Error()}
 	}
@@ -182,7 +182,7 @@ func TestLines(t *testing.T) {
 }
 
 func TestLineNumbers(t *testing.T) {
-	lr, err := newLineReader(strings.NewReader("a\ntoo long\nb\n"), 3)
+	lr, err := newLineReader(strings.NewReader("a\ntoo long\nb\n"), 3, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -194,7 +194,8 @@ func TestLineNumbers(t *testing.T) {
 			t.Errorf("line %d has number %d", i+1, lr.number)
 		}
 	}
-	broken, err := newLineReader(io.MultiReader(strings.NewReader("a\nb"), iotest.ErrReader(errors.New("unplugged"))), 10)
+	broken, err := newLineReader(io.MultiReader(strings.NewReader("a\nb"), iotest.ErrReader(errors.New("unplugged"))),
+		10, "")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,8 +8,10 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"os/signal"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -21,7 +23,7 @@ import (
 )
 
 type ProduceOptions struct {
-	file            string
+	file, encoding  string
 	isCSV           bool
 	csv             csvOptions
 	key             keyOptions
@@ -68,8 +70,9 @@ const produceLong = `Produce one record per line of standard input or a file. gz
 Records have no key without --key, --key-json, --key-separator or --key-regex. The value is the
 line without its line ending (LF or CRLF); with --key-separator, it is the text after the separator.
 A leading byte-order mark is skipped, and UTF-16 with one is converted to UTF-8. Other bytes are stored
-as they are, but --csv, --key-json and subjects reject a line that is not UTF-8. Workbooks and lines that
-end in CR only are refused. With a key option, blank lines that yield no key are skipped and counted.
+as they are, but --csv, --key-json and subjects reject a line that is not UTF-8. Workbooks are refused, and
+so are lines that end in CR only, except with --csv. With a key option, blank lines that yield no key are
+skipped and counted.
 
 With --csv, each row of a CSV or TSV file becomes a JSON object whose fields the header names, and
 --key-column chooses the key. Every cell is a string, unless the schema of --value-subject gives it a type.
@@ -80,8 +83,8 @@ oversized line is rejected and its number reported. By default the command stops
 topic's settings just changed, or it recompresses batches), later lines that are already in flight
 are stored.
 
-On exit, the command reports how many records were stored and, if input remains, the --from-line
-value to resume with.
+On exit, also after SIGINT, SIGTERM or SIGHUP, the command reports how many records were stored and, if
+input remains, the --from-line value to resume with.
 
 With --if-last-offset, all lines must have the same key, and the topic needs key.index=true. They are
 stored together, within --timeout, if the key's latest record has that offset. The exit code is 5 only
@@ -286,6 +289,11 @@ func RunProduce(ctx context.Context, a *cli.App, topic string, o ProduceOptions)
 		return err
 	}
 	defer func() { _ = in.Close() }()
+	if !signal.Ignored(syscall.SIGHUP) { // under nohup, the command outlives its terminal
+		var stop context.CancelFunc
+		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
+		defer stop()
+	}
 	return a.WithClient(func(c *client.Client) error {
 		n, err := cli.RequireTopic(ctx, c, topic)
 		if err != nil {
@@ -394,6 +402,9 @@ func finishProduce(a *cli.App, topic string, run *produceRun, err error) error {
 			topic, s.Seconds, humanize.Comma(int64(s.RecordsPerSecond)), humanize.Bytes(uint64(s.BytesPerSecond)))
 		s.writeRest(w)
 	})
+	if printErr != nil { // standard output may be a terminal that is gone
+		s.writeRest(a.Stderr)
+	}
 	if err == nil && s.Rejected > 0 {
 		err = cli.WithCode(cli.ExitBadData, fmt.Errorf("%s rejected", cli.Count64(s.Rejected, "line")))
 	}

@@ -18,7 +18,6 @@ import (
 	"github.com/flotilla-log/flotilla/proto/schema/schemaid"
 	"github.com/flotilla-log/flotilla/proto/schema/subjectname"
 	"github.com/flotilla-log/flotilla/proto/schema/typed"
-	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 // encodeOptions choose the schema with which produce encodes one part of each record.
@@ -50,6 +49,7 @@ func parseResolved(s client.ResolvedSchema, err error) (*schema.Schema, error) {
 type partEncoder struct {
 	part     string
 	schema   *schema.Schema
+	resolved client.ResolvedSchema
 	indexes  []int
 	prefix   []byte
 	fromJSON func(text []byte, indexes []int) ([]byte, error)
@@ -86,7 +86,8 @@ func (o *encodeOptions) encoder(ctx context.Context, admin *client.Admin, readab
 	if err != nil {
 		return nil, err
 	}
-	s, err := parseResolved(admin.SchemaInScope(ctx, subjectname.Context(v.Subject), v.ID))
+	resolved, err := admin.SchemaInScope(ctx, subjectname.Context(v.Subject), v.ID)
+	s, err := parseResolved(resolved, err)
 	if err != nil {
 		return nil, err
 	}
@@ -99,11 +100,13 @@ func (o *encodeOptions) encoder(ctx context.Context, admin *client.Admin, readab
 	if readable {
 		fromJSON = s.FromReadableJSON
 	}
-	return &partEncoder{part: o.part, schema: s, indexes: indexes, prefix: prefix, fromJSON: fromJSON}, nil
+	return &partEncoder{
+		part: o.part, schema: s, resolved: resolved, indexes: indexes, prefix: prefix, fromJSON: fromJSON,
+	}, nil
 }
 
 func (e *partEncoder) encode(text []byte) ([]byte, error) {
-	if err := textfile.CheckLine(text); err != nil {
+	if err := csvrows.CheckText(text); err != nil {
 		return nil, fmt.Errorf("%s: %w", e.part, err)
 	}
 	payload, err := e.fromJSON(text, e.indexes)

@@ -41,7 +41,7 @@ func (o *ProduceOptions) lineOpener(toRecord makeRecord) openSource {
 			cli.Printf(warnings, "warning: each line of %s becomes a record, including a header: pass --csv to "+
 				"store each row as a JSON object\n", o.file)
 		}
-		lines, err := newLineReader(in, int(o.MaxLine))
+		lines, err := newLineReader(in, int(o.MaxLine), o.encoding)
 		return &lineSource{lines: lines, fromLine: o.FromLine, toRecord: toRecord, warnings: warnings}, err
 	}
 }
