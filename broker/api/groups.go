@@ -44,8 +44,8 @@ type MemberRef struct {
 	MemberID   string
 	InstanceID string // static membership (KIP-345); empty: none
 	Generation int32
-	// Forward makes CommitOffsets send the commit to the coordinator, whichever broker that is. It then counts as a
-	// commit from outside of the group. Other calls ignore the field.
+	// Forward sends CommitOffsets and LeaveGroup to the coordinator, whichever broker that is. A commit then counts as
+	// one from outside of the group, and LeaveGroup needs the MemberID. Other calls ignore the field.
 	Forward bool
 }
 

@@ -226,10 +226,12 @@ func TestGroupAdministration(t *testing.T) {
 		reset); brokertest.Detail(err).GetCode() != pb.ErrorCode_ERROR_CODE_GROUP_NOT_EMPTY {
 		t.Errorf("resetting a group with members: %v", err)
 	}
-	for _, m := range members {
-		if _, err := groups.Leave(ctx, &pb.LeaveRequest{Group: "g", MemberId: m.MemberId}); err != nil {
-			t.Fatal(err)
-		}
+	if _, err := groups.Leave(ctx, &pb.LeaveRequest{Group: "g", MemberId: members[0].MemberId}); err != nil {
+		t.Fatal(err)
+	}
+	removed := api.MemberRef{Group: "g", MemberID: members[1].MemberId, Generation: -1, Forward: true}
+	if err := c.Broker(other).LeaveGroup(ctx, removed); err != nil {
+		t.Fatal(err)
 	}
 	testResets(t, c, admin)
 	if _, err := admin.DeleteGroup(ctx, &pb.DeleteGroupRequest{Group: "g"}); err != nil {
@@ -250,7 +252,8 @@ func testResets(t *testing.T, c *brokertest.Cluster, admin pb.AdminClient) {
 		req  *pb.ResetOffsetsRequest
 		want []int64 // from, to, for each partition
 	}{
-		{"dry run", &pb.ResetOffsetsRequest{DryRun: true, To: &pb.ResetOffsetsRequest_Latest{Latest: true}}, []int64{4, 10}},
+		{"dry run", &pb.ResetOffsetsRequest{DryRun: true, To: &pb.ResetOffsetsRequest_Latest{Latest: true}},
+			[]int64{4, 10, -1, 10}},
 		{"latest", &pb.ResetOffsetsRequest{Topics: []string{"t"}, To: &pb.ResetOffsetsRequest_Latest{Latest: true}},
 			[]int64{4, 10, -1, 10}},
 		{"shift", &pb.ResetOffsetsRequest{To: &pb.ResetOffsetsRequest_Shift{Shift: -3}}, []int64{10, 7, 10, 7}},

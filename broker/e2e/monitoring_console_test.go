@@ -237,18 +237,13 @@ func testGroupsInConsole(t *testing.T, c *brokertest.Cluster, b *browser) {
 	b.shows("/groups", name)
 	group := url.QueryEscape(name)
 	b.shows("/group?name="+group, "100", "orders/0")
-	b.shows("/do?action=reset-offsets&plan=1&to=offset&at=50&group="+group, "skips 30", "--to offset:50 --execute")
-	b.does("/do", "action", "reset-offsets", "group", name, "to", "offset", "at", "50")
-	d, err := pb.NewAdminClient(c.Any()).DescribeGroup(ctx, &pb.DescribeGroupRequest{Group: name})
-	if err != nil || len(d.Group.Offsets) != 1 || d.Group.Offsets[0].CommittedOffset != 50 {
-		t.Errorf("after a reset: %v %v", d, err)
-	}
-	// The broker that coordinates the group looks after its lag.
+	// The broker that coordinates the group looks after its lag, which includes the partitions without an offset.
 	c.Eventually("the lag is in the metrics and in the history", func() error {
 		for _, id := range c.Running() {
 			m := metricsOf(c, id)
 			series := `{consumergroup="<b>evil</b>",topic="orders"`
-			if m["flotilla_consumergroup_lag"+series+"}"] == 70 && m["flotilla_consumergroup_lag_seconds"+series+"}"] > 0 {
+			if m["flotilla_consumergroup_lag"+series+"}"] == 100+120+121 &&
+				m["flotilla_consumergroup_lag_seconds"+series+"}"] > 0 {
 				if _, page := b.ask(http.MethodGet, "/topic?name=orders", nil); strings.Contains(page, html.EscapeString(name)) {
 					return nil
 				}
@@ -256,6 +251,12 @@ func testGroupsInConsole(t *testing.T, c *brokertest.Cluster, b *browser) {
 		}
 		return errors.New("not yet")
 	})
+	b.shows("/do?action=reset-offsets&plan=1&to=offset&at=50&group="+group, "skips 30", "--to offset:50 --execute")
+	b.does("/do", "action", "reset-offsets", "group", name, "to", "offset", "at", "50")
+	d, err := pb.NewAdminClient(c.Any()).DescribeGroup(ctx, &pb.DescribeGroupRequest{Group: name})
+	if err != nil || len(d.Group.Offsets) != 3 || d.Group.Offsets[0].CommittedOffset != 50 {
+		t.Errorf("after a reset: %v %v", d, err)
+	}
 }
 
 // TestConsoleTellsGroupsApart: a blank at the end is part of a group's name.

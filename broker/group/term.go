@@ -23,7 +23,7 @@ type term struct {
 	machine  *Machine
 	ledger   *pool.Ledger
 	queue    service.Proposer[Result]
-	timers   service.Deadlines[timerKey]
+	timers   deadlines
 	assigner *assigner
 	tickets  txnTickets
 	logReads logReads

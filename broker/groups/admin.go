@@ -25,6 +25,7 @@ const (
 	opDelete   operation = "delete"
 	opSet      operation = "set-offsets"
 	opForget   operation = "forget-offsets"
+	opRemove   operation = "remove-member"
 
 	opOffsets    operation = "offsets" // of the request's partitions
 	opAllOffsets operation = "all-offsets"
@@ -34,6 +35,7 @@ type adminRequest struct {
 	Op      operation
 	Group   string
 	Offsets []api.OffsetCommit
+	Member  string // of opRemove
 }
 
 // partitions are those of the request's offsets; never nil.
@@ -49,7 +51,8 @@ type adminReply struct {
 	Groups      []api.GroupSummary
 	Partitions  []int32 // the coordinator partitions that Groups is about
 	Description api.GroupDescription
-	Subscribed  []string // topics of which opForget left the offsets alone
+	Subscribed  []string  // topics of which opForget left the offsets alone
+	Sessions    []session // of some members in Description
 }
 
 // onAdmin serves an operator's request here, for groups that this broker coordinates.
@@ -75,7 +78,9 @@ func (g *Groups) onAdmin(ctx context.Context, req adminRequest) (adminReply, err
 	switch c := pair.Groups; req.Op {
 	case opDescribe:
 		d, err := c.Describe(ctx, req.Group)
-		return adminReply{Description: d}, err
+		return adminReply{Description: d, Sessions: quietestSessions(c, &d)}, err
+	case opRemove:
+		return adminReply{}, c.LeaveGroup(ctx, api.MemberRef{Group: req.Group, MemberID: req.Member, Generation: -1})
 	case opDelete:
 		return adminReply{}, c.Delete(ctx, req.Group)
 	case opSet:
@@ -168,7 +173,9 @@ func (g *Groups) callCoordinator(ctx context.Context, req adminRequest) (reply a
 }
 
 // idempotent is false for an operator's changes. A second attempt could undo what members have done since the first.
-func (op operation) idempotent() bool { return op != opDelete && op != opSet && op != opForget }
+func (op operation) idempotent() bool {
+	return !slices.Contains([]operation{opDelete, opSet, opForget, opRemove}, op)
+}
 
 // unanswered reports whether an error comes from the way to the coordinator, and not from the coordinator.
 func unanswered(err error) bool {
@@ -185,6 +192,7 @@ func (g *Groups) DescribeGroup(ctx context.Context, groupID string) (api.GroupDe
 	if err != nil {
 		return api.GroupDescription{}, err
 	}
+	r.Description.Offsets = g.withUncommitted(r.Description.Offsets)
 	g.fillLag(ctx, r.Description.Offsets)
 	return r.Description, nil
 }

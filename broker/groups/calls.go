@@ -14,6 +14,7 @@ func adminRequestFields(f *calls.Fields, r *adminRequest) {
 	calls.String(f, &r.Op)
 	calls.String(f, &r.Group)
 	calls.List(f, &r.Offsets, commitFields)
+	calls.String(f, &r.Member)
 }
 
 func adminReplyFields(f *calls.Fields, r *adminReply) {
@@ -21,6 +22,13 @@ func adminReplyFields(f *calls.Fields, r *adminReply) {
 	calls.List(f, &r.Partitions, calls.Int)
 	calls.Part(f, &r.Description, descriptionFields)
 	calls.List(f, &r.Subscribed, calls.String)
+	calls.List(f, &r.Sessions, sessionFields)
+}
+
+func sessionFields(f *calls.Fields, s *session) {
+	calls.String(f, &s.MemberID)
+	calls.Int(f, &s.Silent)
+	calls.Int(f, &s.Left)
 }
 
 func summaryFields(f *calls.Fields, g *api.GroupSummary) {

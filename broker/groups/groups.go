@@ -194,6 +194,10 @@ func (g *Groups) CheckMember(ctx context.Context, m api.MemberRef) error {
 
 // LeaveGroup implements api.Groups.
 func (g *Groups) LeaveGroup(ctx context.Context, m api.MemberRef) error {
+	if m.Forward {
+		_, err := g.askCoordinator(ctx, adminRequest{Op: opRemove, Group: m.Group, Member: m.MemberID})
+		return err
+	}
 	return g.tell(ctx, m, (*group.Coordinator).LeaveGroup)
 }
 

@@ -36,20 +36,23 @@ func (g *Groups) Lags(ctx context.Context) []metrics.Lag {
 		return nil
 	}
 	g.fillLag(ctx, offsets)
-	return sumLags(groups, offsets)
+	sums, parts := sumLags(groups, offsets)
+	g.addUncommitted(ctx, sums, parts)
+	slices.SortStableFunc(sums, func(x, y metrics.Lag) int { return cmp.Compare(y.Records, x.Records) })
+	return sums[:min(len(sums), metrics.LagsMax)]
 }
 
-func sumLags(groups []string, offsets []api.GroupOffset) []metrics.Lag {
-	type key struct{ group, topic string }
-	at := map[key]int{}
-	var out []metrics.Lag
+// sumLags sums each run of offsets that have the same group and topic, and also returns those runs.
+func sumLags(groups []string, offsets []api.GroupOffset) (out []metrics.Lag, runs [][]api.GroupOffset) {
+	start := 0
 	for i, o := range offsets {
-		k := key{groups[i], o.Topic}
-		n, ok := at[k]
-		if !ok {
-			n = len(out)
-			at[k], out = n, append(out, metrics.Lag{Group: k.group, Topic: k.topic})
+		if i == 0 || groups[i] != groups[start] || o.Topic != offsets[start].Topic {
+			start = i
+			out = append(out, metrics.Lag{Group: groups[i], Topic: o.Topic})
+			runs = append(runs, nil)
 		}
+		n := len(out) - 1
+		runs[n] = offsets[start : i+1]
 		out[n].Records += max(o.Lag, 0)
 		out[n].Time = max(out[n].Time, o.LagTime)
 		if o.Offset >= 0 {
@@ -57,8 +60,7 @@ func sumLags(groups []string, offsets []api.GroupOffset) []metrics.Lag {
 			out[n].Partitions++
 		}
 	}
-	slices.SortStableFunc(out, func(x, y metrics.Lag) int { return cmp.Compare(y.Records, x.Records) })
-	return out[:min(len(out), metrics.LagsMax)]
+	return out, runs
 }
 
 // fillLag adds the bounds of the partitions, and how far behind the offsets are. What nothing was committed for lags

@@ -15,13 +15,16 @@ import (
 
 // ResetOffsets implements api.GroupAdmin: what to set is found out here, and set by the coordinator, all or nothing.
 func (g *Groups) ResetOffsets(ctx context.Context, req api.ResetOffsetsRequest) ([]api.OffsetReset, error) {
-	committed, err := g.committedOffsets(ctx, req.Group)
+	committed, err := g.committedOffsets(ctx, req.Group, req.DryRun)
 	if err != nil {
 		return nil, err
 	}
 	tps, err := g.resetTargets(req, committed)
 	if err != nil {
 		return nil, err
+	}
+	if req.Kind == api.ResetShift {
+		tps = shiftTargets(tps, req.Partitions, committed)
 	}
 	set := adminRequest{Op: opSet, Group: req.Group}
 	for _, tp := range tps {
@@ -65,8 +68,10 @@ func (g *Groups) checkFirstOffsets(
 	return g.cfg.CheckReset(ctx, groupID, slices.Compact(topics))
 }
 
-// committedOffsets are the group's, refusing a group with members; a group that does not exist has none.
-func (g *Groups) committedOffsets(ctx context.Context, groupID string) (map[api.TopicPartition]record.Offset, error) {
+// committedOffsets are the group's; a group that does not exist has none. Only a dry run accepts a group with members.
+func (g *Groups) committedOffsets(
+	ctx context.Context, groupID string, dryRun bool,
+) (map[api.TopicPartition]record.Offset, error) {
 	out := map[api.TopicPartition]record.Offset{}
 	r, err := g.askCoordinator(ctx, adminRequest{Op: opDescribe, Group: groupID})
 	if api.CodeOf(err) == api.CodeUnknownGroup && err != nil {
@@ -79,9 +84,8 @@ func (g *Groups) committedOffsets(ctx context.Context, groupID string) (map[api.
 		return nil, api.Errorf(api.CodePolicyViolation,
 			"%q is a share group, which has no committed offsets: use 'flotilla topic reset-reader'", groupID)
 	}
-	if n := len(r.Description.Members); n > 0 {
-		return nil, api.Errorf(api.CodeGroupNotEmpty, "group %q has %d members: stop them before its offsets are reset",
-			groupID, n)
+	if len(r.Description.Members) > 0 && !dryRun {
+		return nil, refuseMembers(&r)
 	}
 	for _, o := range r.Description.Offsets {
 		if o.Offset >= 0 {
@@ -96,6 +100,16 @@ func (g *Groups) resetTargets(
 	req api.ResetOffsetsRequest, committed map[api.TopicPartition]record.Offset,
 ) ([]api.TopicPartition, error) {
 	s := g.route.Metadata.Latest()
+	if len(req.Topics) == 0 && len(req.Partitions) == 0 {
+		var topics []string
+		for tp := range committed {
+			if s.Find(tp) != nil { // the offset of a deleted topic goes by itself
+				topics = append(topics, tp.Topic)
+			}
+		}
+		slices.Sort(topics)
+		req.Topics = slices.Compact(topics)
+	}
 	tps := slices.Clone(req.Partitions)
 	for _, name := range req.Topics {
 		t := s.Topic(name)
@@ -107,13 +121,6 @@ func (g *Groups) resetTargets(
 		}
 		for _, p := range t.Partitions {
 			tps = append(tps, p.TP())
-		}
-	}
-	if len(req.Topics) == 0 && len(req.Partitions) == 0 {
-		for tp := range committed {
-			if s.Find(tp) != nil { // the offset of a deleted topic goes by itself
-				tps = append(tps, tp)
-			}
 		}
 	}
 	for _, tp := range tps {
@@ -128,6 +135,25 @@ func (g *Groups) resetTargets(
 		return int(x.Partition) - int(y.Partition)
 	})
 	return slices.Compact(tps), nil
+}
+
+// shiftTargets leaves out the partitions that have no offset to shift from. Those that the request names stay, and so
+// do all if none has an offset, so that resetTo refuses them.
+func shiftTargets(
+	tps, named []api.TopicPartition, committed map[api.TopicPartition]record.Offset,
+) []api.TopicPartition {
+	isNamed := map[api.TopicPartition]bool{}
+	for _, tp := range named {
+		isNamed[tp] = true
+	}
+	kept := slices.DeleteFunc(slices.Clone(tps), func(tp api.TopicPartition) bool {
+		_, hasOffset := committed[tp]
+		return !hasOffset && !isNamed[tp]
+	})
+	if len(kept) == 0 {
+		return tps
+	}
+	return kept
 }
 
 func (g *Groups) planReset(ctx context.Context, req api.ResetOffsetsRequest, tps []api.TopicPartition,

@@ -63,6 +63,16 @@ func (ts *Timers[K]) Mark(key K) uint64 {
 	return 0
 }
 
+// Deadline returns when a timer passes, or false if there is none of that name.
+func (ts *Timers[K]) Deadline(key K) (time.Time, bool) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	if tm := ts.named[key]; tm != nil {
+		return tm.deadline, true
+	}
+	return time.Time{}, false
+}
+
 // Set arms or re-arms a deadline.
 func (ts *Timers[K]) Set(key K, deadline time.Time, mark uint64) {
 	ts.mu.Lock()

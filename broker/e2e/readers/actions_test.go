@@ -129,7 +129,11 @@ func testConnectedClients(parent suite) {
 		"subscription": "busy-as-queue"} {
 		r := client.ReaderRef{Topic: "busy", Kind: kind, Name: name}
 		_, err := s.admin.ResetReader(s.Context(), r, client.Latest(), false)
-		s.refused(err, client.CodeGroupNotEmpty, "connected (1)")
+		want := "connected (1)"
+		if kind == "consumer-group" {
+			want = "has members (1)"
+		}
+		s.refused(err, client.CodeGroupNotEmpty, want)
 		if kind != "queue" {
 			s.refused(s.admin.DeleteReader(s.Context(), r), client.CodeGroupNotEmpty, "connected (1)")
 		}

@@ -96,12 +96,12 @@ func (s groupSource) AlterReader(ctx context.Context, c module.ReaderChange) err
 		return c.Refuse("its members have not fetched from the topic yet")
 	case c.Action == readers.Pause, c.Action == readers.Resume:
 		return c.Refuse("its members fetch by offset, which the broker cannot stop: call pause() or resume() on them")
-	case c.Reader.Clients > 0:
-		return readers.RefuseConnected(c.Action, c.Reader)
 	case c.Action == readers.Reset:
 		_, err := s.groups.ResetOffsets(ctx, api.ResetOffsetsRequest{Group: c.Reader.Name, Topics: []string{c.Topic.Name},
 			Kind: resetKinds[c.To.Kind], Value: c.To.Timestamp, DryRun: c.DryRun})
 		return err
+	case c.Reader.Clients > 0:
+		return readers.RefuseConnected(c.Action, c.Reader)
 	}
 	var tps []api.TopicPartition
 	for _, p := range c.Topic.Partitions {
