@@ -87,8 +87,8 @@ func (a *Admin) DeleteGroup(ctx context.Context, group string) error {
 	return err
 }
 
-// ResetOffsets sets the committed offsets of a group without members, or says what it would set. A shift is not
-// repeated by itself when its outcome is unknown.
+// ResetOffsets sets the committed offsets of a group without members. A dry run also works with members. A shift leaves
+// out the partitions without an offset, and is not repeated by itself when its outcome is unknown.
 func (a *Admin) ResetOffsets(ctx context.Context, req ResetRequest) ([]OffsetReset, error) {
 	q := &pb.ResetOffsetsRequest{Group: req.Group, Topics: req.Topics, Partitions: partitionsTo(req.Partitions),
 		DryRun: req.DryRun}

@@ -43,6 +43,7 @@ type Consumer struct {
 	streams map[string]*fetchStream
 	session uint64
 	errs    []error
+	bounded bool // StopAt was called
 }
 
 // Assignment is a partition to read, and from where on.
@@ -64,6 +65,7 @@ type fetchState struct {
 	position int64    // offset of the next record for Poll; unresolved until it is looked up
 	first    bool     // a group begins at start, which came to began (unresolved until it is looked up)
 	began    int64
+	end      *int64 // the offset before which Poll stops; nil: none
 	fetch    int64  // offset to fetch next; position, or after what is buffered
 	session  uint64 // of the present assignment to a stream or lookup; data of another one is stale
 	stream   *fetchStream
@@ -154,6 +156,7 @@ func (k *Consumer) assign(a Assignment) {
 		k.client.meta.use(a.Topic)
 	}
 	fs.id, fs.sure, fs.first = a.id, a.id != 0, a.first
+	fs.end = nil
 	k.moveTo(fs, a.Start)
 }
 
@@ -200,6 +203,7 @@ func (k *Consumer) Unassign(tps ...TopicPartition) {
 	for _, tp := range tps {
 		k.unassign(tp)
 	}
+	wakeUp(k.notify) // the others may be at their ends
 	wakeUp(k.wake)
 }
 
@@ -329,6 +333,9 @@ func (k *Consumer) moveTo(fs *fetchState, p Position) {
 	}
 	fs.fetch, fs.began = fs.position, fs.position
 	fs.after = 0
+	if fs.atEnd() {
+		wakeUp(k.notify)
+	}
 }
 
 // discard drops what is buffered; it will be fetched again. mu is held.

@@ -91,6 +91,9 @@ func (k *Consumer) start(fs *fetchState, now time.Time, wake *alarm) (hunting bo
 	if fs.paused || fs.stopped || fs.stream != nil || fs.busy {
 		return false
 	}
+	if fs.atEnd() {
+		return false
+	}
 	k.identify(fs)
 	leader, epoch, ok := k.client.meta.leadership(fs.tp)
 	if now.Before(fs.retryAt) && !(ok && fs.position != unresolved && fs.hunt.another(leader, epoch)) {
@@ -175,6 +178,9 @@ func (k *Consumer) lookUp(tp TopicPartition, p Position, session uint64) {
 		fs.position, fs.fetch, fs.began, fs.failures = at.Offset, at.Offset, at.Offset, 0
 		if !fs.sure && at.partition != 0 {
 			fs.id, fs.sure = at.partition, true
+		}
+		if fs.atEnd() {
+			wakeUp(k.notify)
 		}
 	} else {
 		k.failed(fs, err)

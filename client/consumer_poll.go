@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"io"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 //
 // An error with a Topic concerns that partition; it is reported once, and Poll may be called again for the others.
 // CodeOffsetOutOfRange and other errors that are not retriable leave the partition where it is until a Seek.
+// After StopAt, the error is io.EOF when nothing is left to read.
 func (k *Consumer) Poll(ctx context.Context) ([]*Record, error) {
 	return k.poll(ctx, nil)
 }
@@ -56,7 +58,11 @@ func (k *Consumer) gather() ([]*Record, error) {
 		}
 		fs := k.next()
 		if fs == nil {
+			ended := len(out) == 0 && k.allAtEnd()
 			k.mu.Unlock()
+			if ended {
+				return nil, io.EOF
+			}
 			return out, nil
 		}
 		if len(fs.records) > 0 {
@@ -93,7 +99,11 @@ func (k *Consumer) next() *fetchState {
 // deliver moves decoded records to out, as many as there is room for, and lets the next partition have its turn. mu is
 // held.
 func (k *Consumer) deliver(fs *fetchState, out []*Record) []*Record {
-	n := min(len(fs.records), k.cfg.maxPoll-len(out))
+	n := fs.deliverable(min(len(fs.records), k.cfg.maxPoll-len(out)))
+	if n == 0 {
+		k.finish(fs)
+		return out
+	}
 	if len(out) == 0 {
 		out = fs.records[:n:n] // to append to it copies it
 	} else {
