@@ -141,6 +141,7 @@ func TestCluster(t *testing.T) {
 		run  func(caller)
 	}{
 		{"manual", manual}, {"produce", produce}, {"rejections", rejections}, {"refusals", refusals}, {"read", read},
+		{"imports", imports},
 		{"events", events}, {"many readers", manyReaders}, {"queues", queues}, {"v3", restV3}, {"schemas", schemasV3},
 		{"oversized", oversized}, {"validation", validation}, {"transactions", transactions}, {"keys", byKey},
 		{"seconds", secondsTimestamps}, {"failover", failover},

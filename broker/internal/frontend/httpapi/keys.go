@@ -72,6 +72,7 @@ func (q *request) latestOfKey() error {
 }
 
 func (q *request) historyOfKey() error {
+	q.splitPosition()
 	req := keys.ReadRequest{Ref: q.keyRef(), History: true, From: record.Offset(q.number("offset", 0, 0, math.MaxInt64)),
 		MaxRecords: int(q.number("max", pollRecords, 1, keys.RecordsMax))}
 	return q.readKey(req, func(page keys.Page, shown encoding) ([]byte, error) {

@@ -52,11 +52,13 @@ paths:
     post:
       operationId: produce
       summary: Produce records
+      description: The body may also have the lines that `flotilla consume -o json` prints.
       parameters:
         - $ref: "#/components/parameters/topic"
         - $ref: "#/components/parameters/format"
         - $ref: "#/components/parameters/partition"
         - $ref: "#/components/parameters/expected_offset"
+        - $ref: "#/components/parameters/keep_partitions"
       requestBody:
         required: true
         content:
@@ -328,6 +330,11 @@ components:
       in: query
       description: Use only this partition. Repeat it with a cursor.
       schema: {type: integer, minimum: 0}
+    keep_partitions:
+      name: keep_partitions
+      in: query
+      description: Store the lines of `flotilla consume -o json` in the partitions that they name.
+      schema: {type: boolean, default: false}
     expected_offset:
       name: expected_offset
       in: query
@@ -336,7 +343,7 @@ components:
     offset:
       name: offset
       in: query
-      description: Start at earliest, latest or a number.
+      description: Start at earliest, latest, a number, or PARTITION@OFFSET, which also sets partition.
       schema: {type: string, default: earliest}
     time:
       name: time

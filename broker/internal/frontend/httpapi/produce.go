@@ -42,6 +42,8 @@ type bulk struct {
 	expected *record.Offset
 	share    int // the expected bytes of one partition, if the body is spread evenly
 
+	keepPartitions bool // of exported records
+
 	batches []*batch
 	open    []*batch // by partition
 	starts  []int32  // of the records in the body, in bytes
@@ -59,6 +61,9 @@ func (q *request) produce() error {
 			return p.add(it, p.fixed, record.Record{Value: it.raw, Timestamp: now})
 		}
 		f := it.fields(recordFields)
+		if f.err != nil && it.isExported() {
+			return p.addExported(it, now)
+		}
 		r, partition := f.content(), f.number("partition", p.fixed, 0, int64(len(p.open)-1))
 		if p.fixed >= 0 && partition != p.fixed {
 			f.refuse("partition", "differs from the partition in the URL")
@@ -94,6 +99,7 @@ func (q *request) newBulk() (*bulk, error) {
 	n := len(t.Partitions)
 	p := &bulk{topic: t, limit: q.server.host.MaxBatchBytes(t.ID), open: make([]*batch, n),
 		fixed: q.number("partition", -1, 0, int64(n-1)), keyless: anyPartition(t), share: int(max(q.ContentLength, 0)) / n}
+	p.keepPartitions = q.choice("keep_partitions", "false", "true") == "true"
 	if offset := q.number("expected_offset", -1, 0, math.MaxInt64); offset >= 0 {
 		if p.expected = new(record.Offset(offset)); p.fixed < 0 && n > 1 {
 			return nil, invalid("partition", "is required with expected_offset")

@@ -39,6 +39,7 @@ func (q *request) newReader(records int64) (*reader, error) {
 	if err != nil {
 		return nil, err
 	}
+	q.splitPosition()
 	r := &reader{request: q, left: records, shown: q.encoding(),
 		only: int32(q.number("partition", -1, 0, int64(len(t.Partitions)-1)))}
 	if q.choice("isolation", "read_committed", "read_uncommitted") == "read_committed" {

@@ -33,7 +33,7 @@ var routes = []call{
 	{"listTopics", "GET", "/v1/topics", "", api.UsesTime, (*request).listTopics},
 	{"createTopic", "POST", "/v1/topics", "", api.UsesMutations, (*request).createTopic},
 	{"describeTopic", "GET", "/v1/topics/{topic}", "", api.UsesTime, (*request).describeTopic},
-	{"produce", "POST", "/v1/topics/{topic}/records", "format partition expected_offset",
+	{"produce", "POST", "/v1/topics/{topic}/records", "format partition expected_offset keep_partitions",
 		api.UsesProduce, (*request).produce},
 	{"readRecords", "GET", "/v1/topics/{topic}/records", readParameters + " max wait_ms", api.UsesFetch, (*request).poll},
 	{followCall, "GET", "/v1/topics/{topic}/events", readParameters + " max access_token",

@@ -1,0 +1,35 @@
+package httpapi_test
+
+import (
+	"strings"
+
+	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/proto/replay"
+)
+
+func imports(c caller) {
+	path := c.create("imported", 3, `"retention.ms":-1`)
+	export := func(partition int32, records ...record.Record) string {
+		var lines []byte
+		for _, r := range records {
+			lines = replay.AppendJSON(lines, "other", partition, r)
+		}
+		return string(lines)
+	}
+	tombstone := record.Record{Key: []byte("ada"), Timestamp: 1700000000123} // the key belongs in partition 2
+	body := export(1, tombstone, record.Record{Offset: 1, Key: []byte{}, Value: []byte{0xff},
+		Headers: []record.HeaderField{{Key: "h", Value: []byte{0xfe}}, {Key: "i"}, {Key: "h", Value: []byte{}}}})
+	c.want("POST "+path+"?keep_partitions=true", body, 200, `"stored":2`)
+	c.want("GET "+path+"?partition=1", "", 200, `"timestamp":1700000000123,"key":"ada","value":null`,
+		`"timestamp":0,"key":"","value_base64":"/w==","headers":[{"name":"h","value_base64":"/g=="},`+
+			`{"name":"i","value":null},{"name":"h","value":""}]`)
+	c.want("POST "+path, export(7, tombstone), 200, `"partition":2`)
+	c.want("POST "+path+"?keep_partitions=true", body+export(7, tombstone), 400, `"line":3`, `"field":"partition"`)
+	c.want("POST "+path+"?keep_partitions=true&partition=0", body, 400, "differs")
+	c.want("POST "+path, `{"timestampMs":1,"value":"","headers":[{}`+strings.Repeat(",{}", 10_000)+"]}", 400, "entries")
+	c.want("POST "+path, `{"timestampMs":1,"city":"Oslo"}`, 400, "format=values")
+
+	c.want("GET "+path+"?offset=1@1", "", 200, `[{"partition":1,"offset":1,`)
+	c.want("GET "+path+"?offset=1@1&partition=0", "", 400, `"field":"offset"`)
+	c.want("GET "+path+"?offset=3@0", "", 400, `"field":"partition"`)
+}
