@@ -40,6 +40,6 @@ func refuseMembers(r *adminReply) error {
 			time.Now().Add(s.Left).UTC().Format(time.RFC3339))
 	}
 	return api.Errorf(api.CodeGroupNotEmpty, "group %q has members (%d): stop them before its offsets are reset. "+
-		"%sTo remove a dead member now, run 'flotilla group remove-member GROUP MEMBER'",
+		"%sTo remove a dead member now, run 'flotilla group delete-member GROUP MEMBER'",
 		r.Description.Group, len(r.Description.Members), sessions.String())
 }

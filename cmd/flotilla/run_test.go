@@ -110,7 +110,7 @@ func TestUsageErrors(t *testing.T) {
 		{"consume x --from offset:-3", "must not be negative"},
 		{"consume x --from time:yesterday", "is not a time"},
 		{"consume x --until count:0", "at least 1"},
-		{"consume x --until never", "use end, count:N or forever"},
+		{"consume x --until never", "time:T, count:N or forever"},
 		{"consume x --count 3 --until count:3", "mutually exclusive"},
 		{"consume x --group g --partitions 1", "mutually exclusive"},
 		{"consume x --group g --from offset:3", "cannot be used with --group"},

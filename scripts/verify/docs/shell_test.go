@@ -42,10 +42,10 @@ func TestShellExamples(t *testing.T) {
 		t.Skip("builds the binary and starts clusters")
 	}
 	binary := buildFlotilla(t)
-	for _, name := range []string{"getting-started.md", "run-a-cluster.md"} {
-		t.Run(name, func(t *testing.T) {
+	for _, name := range []string{"start/getting-started.md", "start/run-a-cluster.md", "operating/replay.md"} {
+		t.Run(filepath.Base(name), func(t *testing.T) {
 			t.Parallel()
-			text, err := os.ReadFile(filepath.Join(root, "docs/start", name))
+			text, err := os.ReadFile(filepath.Join(root, "docs", name))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -12,6 +12,8 @@ import (
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
+
+	"github.com/flotilla-log/flotilla/proto/replay"
 )
 
 // The output formats. Raw is for consume alone.
@@ -130,12 +132,7 @@ func JoinInts(ids []int32) string {
 }
 
 // FormatMillis shows Unix milliseconds as a UTC time.
-func FormatMillis(ms int64) string {
-	if ms < 0 {
-		return "-"
-	}
-	return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z")
-}
+func FormatMillis(ms int64) string { return replay.FormatTime(ms) }
 
 func PerSecond(n float64, d time.Duration) float64 {
 	if d <= 0 {

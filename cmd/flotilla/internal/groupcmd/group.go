@@ -1,15 +1,19 @@
 package groupcmd
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/recordcmd"
+	"github.com/flotilla-log/flotilla/proto/units"
 )
 
 func GroupCommand(a *cli.App) *cobra.Command {
@@ -18,7 +22,7 @@ func GroupCommand(a *cli.App) *cobra.Command {
 		Short: "Manage consumer groups",
 		Example: "  flotilla group describe billing\n  flotilla group reset-offsets billing --topics orders --to " +
 			"time:2026-01-31T00:00:00Z --execute",
-	}, groupListCommand(a), groupDescribeCommand(a), groupDeleteCommand(a), groupResetCommand(a))
+	}, groupListCommand(a), groupDescribeCommand(a), groupDeleteCommand(a), groupResetCommand(a), deleteMemberCommand(a))
 }
 
 func groupListCommand(a *cli.App) *cobra.Command {
@@ -123,6 +127,9 @@ type resetOptions struct {
 	partitions []int32
 	to         string
 	execute    bool
+
+	target client.ResetTo
+	sought time.Time // zero unless the target is a time
 }
 
 func groupResetCommand(a *cli.App) *cobra.Command {
@@ -132,87 +139,105 @@ func groupResetCommand(a *cli.App) *cobra.Command {
 		Short: "Reset the committed offsets of an empty group",
 		Long: `Reset the committed offsets of a group that has no members.
 
-Without --execute, this is a dry run. Without --topics, it applies to all topics for which the group
-has offsets. New offsets are clamped to the range of the log. For a subscription or a share group,
+Without --execute, this is a dry run. It works while the group runs, and shows the timestamp of the
+record at each new offset. Without --topics, the reset applies to all partitions of the topics in which
+the group has offsets. A shift leaves out partitions without an offset. A time without a zone is UTC.
+New offsets are clamped to the range of the log. For a subscription or a share group,
 use 'flotilla topic reset-reader'.`,
 		Example: `  flotilla group reset-offsets billing --to earliest
   flotilla group reset-offsets billing --topics orders --to time:2026-01-31T00:00:00Z --execute
-  flotilla group reset-offsets billing --topics orders --partitions 3 --to offset:1200 --execute
-  flotilla group reset-offsets billing --to shift:-100 --execute`,
+  flotilla group reset-offsets billing --topics orders --to 3@1200 --execute
+  flotilla group reset-offsets billing --topics orders --partitions 3 --to shift:1 --execute`,
 		Args: cli.ExactArgs("GROUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := cli.RefuseEmpty(cmd, "topics"); err != nil {
 				return err
 			}
 			recordcmd.WarnAboutTime(a, "--to", o.to)
-			req, err := o.request(args[0])
-			if err != nil {
+			if err := o.parse(); err != nil {
 				return err
 			}
-			return a.WithAdmin(func(admin *client.Admin) error {
-				list, err := admin.ResetOffsets(cmd.Context(), req)
-				if err != nil {
-					return err
-				}
-				if len(list) == 0 && len(req.Topics) == 0 {
-					return fmt.Errorf("%q has no committed offsets, so nothing was reset: name the topics of a consumer "+
-						"group with --topics, or use 'flotilla topic reset-reader' for a subscription", req.Group)
-				}
-				return EmitResets(a, list, o.execute)
-			})
+			return a.WithAdmin(func(admin *client.Admin) error { return o.run(cmd.Context(), a, admin, args[0]) })
 		},
 	}
 	fs := cmd.Flags()
 	fs.StringSliceVar(&o.topics, "topics", nil, "only these topics")
 	fs.Int32SliceVarP(&o.partitions, "partitions", "p", nil, "only these partitions, of the one topic given")
 	fs.StringVar(&o.to, "to", "",
-		"target: earliest, latest, offset:N, time:T (date, -1h or Unix ms), or shift:N (may be negative)")
+		"target: earliest, latest, offset:N, PARTITION@OFFSET, time:T (date, -1h or Unix ms), or shift:N (may be negative)")
 	fs.BoolVar(&o.execute, "execute", false, "apply the reset; the default is a dry run")
 	cli.CLIOnly(cmd, "execute", "to")
 	return cmd
 }
 
-func (o *resetOptions) request(group string) (client.ResetRequest, error) {
-	req := client.ResetRequest{Group: group, Topics: o.topics, DryRun: !o.execute}
+func (o *resetOptions) parse() error {
 	if len(o.partitions) > 0 && len(o.topics) != 1 {
-		return req, cli.UsageErrorf("--partitions needs exactly one topic in --topics")
+		return cli.UsageErrorf("--partitions needs exactly one topic in --topics")
 	}
-	for _, p := range o.partitions {
-		req.Partitions = append(req.Partitions, client.TopicPartition{Topic: o.topics[0], Partition: p})
+	to, err := recordcmd.CutPartition("--to", o.to, &o.partitions)
+	if err != nil {
+		return err
 	}
-	to, err := parseResetTo(o.to)
-	req.To = to
-	return req, err
-}
-
-func parseResetTo(s string) (client.ResetTo, error) {
-	if name, n, _ := recordcmd.CutKeyword(s); name == "shift" {
-		shift, err := strconv.ParseInt(n, 10, 64)
+	name, arg, _ := recordcmd.CutKeyword(to)
+	if name == "shift" {
+		shift, err := strconv.ParseInt(arg, 10, 64)
 		if err != nil {
-			return client.ResetTo{}, cli.UsageErrorf("--to %s: %q is not a number", s, n)
+			return cli.UsageErrorf("--to %s: %q is not a number", to, arg)
 		}
-		return client.ByShift(shift), nil
+		o.target = client.ByShift(shift)
+		return nil
 	}
-	start, err := recordcmd.ParseFrom(s)
+	if _, err := units.ParseTime(arg, time.Now()); name == "time" && err != nil {
+		return cli.WrapOption("--to", err)
+	}
+	start, err := recordcmd.ParseFrom(to)
 	if err != nil || start.Kind == recordcmd.StartLast {
-		return client.ResetTo{}, cli.UsageErrorf("--to %q: use earliest, latest, offset:N, time:T or shift:N", s)
+		return cli.UsageErrorf("--to %q: use earliest, latest, offset:N, PARTITION@OFFSET, time:T or shift:N", to)
 	}
-	return client.ToPosition(start.Position()), nil
+	o.target, o.sought = client.ToPosition(start.Position()), start.Time()
+	return nil
 }
 
-// EmitResets reports the offsets of a reset or of its dry run.
-func EmitResets(a *cli.App, list []client.OffsetReset, executed bool) error {
-	resets := make([]OffsetResetJSON, len(list))
-	for i, r := range list {
-		resets[i] = OffsetResetJSON{Topic: r.Topic, Partition: r.Partition, From: r.From, To: r.To}
-	}
-	return a.Emit(struct {
-		Executed bool              `json:"executed"`
-		Resets   []OffsetResetJSON `json:"resets"`
-	}{executed, resets}, func(w io.Writer) {
-		WriteResets(w, resets, executed)
-		if executed {
-			cli.Printf(w, "reset the offsets of %s\n", cli.Count(len(resets), "partition"))
+// onlyTopic returns the topic of the chosen partitions: the one in --topics, or else the one that the group reads.
+func (o *resetOptions) onlyTopic(ctx context.Context, admin *client.Admin, group string) (string, error) {
+	topics := o.topics
+	if len(topics) == 0 {
+		committed, err := admin.FetchOffsets(ctx, group)
+		if err != nil {
+			return "", err
 		}
-	})
+		for tp := range committed {
+			topics = append(topics, tp.Topic)
+		}
+		topics = slices.Compact(topics)
+	}
+	if len(topics) != 1 {
+		return "", cli.UsageErrorf("--to %s needs exactly one topic in --topics", o.to)
+	}
+	return topics[0], nil
+}
+
+func (o *resetOptions) run(ctx context.Context, a *cli.App, admin *client.Admin, group string) error {
+	req := client.ResetRequest{Group: group, Topics: o.topics, To: o.target, DryRun: !o.execute}
+	if len(o.partitions) > 0 {
+		topic, err := o.onlyTopic(ctx, admin, group)
+		if err != nil {
+			return err
+		}
+		for _, p := range o.partitions {
+			req.Partitions = append(req.Partitions, client.TopicPartition{Topic: topic, Partition: p})
+		}
+	}
+	list, err := admin.ResetOffsets(ctx, req)
+	if err != nil {
+		return err
+	}
+	if len(list) == 0 && len(req.Topics) == 0 {
+		return fmt.Errorf("%q has no committed offsets, so nothing was reset: name the topics of a consumer "+
+			"group with --topics, or use 'flotilla topic reset-reader' for a subscription", group)
+	}
+	if !o.execute {
+		warnAboutMembers(ctx, a, admin, group)
+	}
+	return ResetReport{Resets: list, Executed: o.execute, Sought: o.sought}.Emit(ctx, a, admin)
 }

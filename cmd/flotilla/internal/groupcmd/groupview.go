@@ -3,6 +3,7 @@ package groupcmd
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
@@ -61,6 +62,9 @@ type (
 		Partition int32  `json:"partition"`
 		From      int64  `json:"fromOffset"`
 		To        int64  `json:"toOffset"`
+		// TimestampMs is that of the first record from To on, if one was read.
+		TimestampMs *int64 `json:"timestampMs,omitempty"`
+		Warning     string `json:"warning,omitempty"`
 	}
 )
 
@@ -116,9 +120,18 @@ func compactPartitions(tps []topicPartitionJSON) string {
 }
 
 func WriteResets(w io.Writer, resets []OffsetResetJSON, executed bool) {
-	t := cli.NewTable("TOPIC", "PARTITION", "FROM", "TO")
+	columns := []string{"TOPIC", "PARTITION", "FROM", "TO"}
+	if !executed && slices.ContainsFunc(resets, func(r OffsetResetJSON) bool { return r.TimestampMs != nil }) {
+		columns = append(columns, "TIMESTAMP")
+	}
+	t := cli.NewTable(columns...)
 	for _, r := range resets {
-		t.Row(topicname.Shown(r.Topic), r.Partition, cli.Known(r.From), r.To)
+		landing := "-"
+		if r.TimestampMs != nil {
+			landing = cli.FormatMillis(*r.TimestampMs)
+		}
+		cells := []any{topicname.Shown(r.Topic), r.Partition, cli.Known(r.From), r.To, landing}
+		t.Row(cells[:len(columns)]...)
 	}
 	t.Write(w)
 	if !executed {

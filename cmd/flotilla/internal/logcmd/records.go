@@ -12,8 +12,6 @@ func fromRecord(topic string, partition int32, r *record.Record) *recordcmd.Cons
 	c := &recordcmd.Consumed{
 		Topic: topic, Partition: partition, Offset: int64(r.Offset), TimestampMs: r.Timestamp, Key: r.Key, Value: r.Value,
 	}
-	for _, h := range r.Headers {
-		c.Headers = append(c.Headers, recordcmd.Header{Key: string(h.Key), Value: h.Value})
-	}
+	c.Headers = r.Headers
 	return c
 }

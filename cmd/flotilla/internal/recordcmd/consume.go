@@ -36,6 +36,8 @@ type ConsumeOptions struct {
 	decodeSet bool
 	Start     StartAt
 	UntilEnd  bool
+	stop      StartAt        // the offset or time of --until, which implies UntilEnd
+	unordered map[int32]bool // partitions that are read past stop: see checkTimes
 }
 
 const consumeLong = `Consume all partitions of a topic, the partitions in --partitions, or those assigned to this member
@@ -47,19 +49,23 @@ partitions without a committed offset. Partitions added later are always read fr
 records, or never (Ctrl-C then exits normally). While records cannot be read, the command retries,
 and prints the reason to standard error every 10 s.
 
+With an offset or a time, --until stops before the first record at or after it, and at the latest at
+the end offsets. A position such as 2@5 selects partition 2. A time without a zone is UTC.
+
 ` + filterHelp + `
 
 Group offsets are committed only for printed records, every --commit-interval and on exit. Delivery
 is at least once: records may be printed again after a crash.
 
 -o text prints one value per line, -o raw prints only the value bytes, and -o json prints one object
-per record, with non-UTF-8 data in keyBase64 and valueBase64. --format accepts these placeholders:
+per record, with non-UTF-8 data in keyBase64 and valueBase64. 'flotilla produce --json' reads these
+objects back. --format accepts these placeholders:
 
 ` + formatHelp
 
 const consumeExample = `  flotilla consume orders --from latest
   flotilla consume orders --until end --format '%p %o %T %k %s\n'
-  flotilla consume orders --partitions 3 --from offset:1000 --until count:50
+  flotilla consume orders --from 3@1000 --until 3@1050
   flotilla consume orders --from time:2026-01-31T12:00:00Z --until end -o json
   flotilla consume orders --from last:10 --until end
   flotilla consume orders --filter .customer.name=ada --filter header:region=eu --until end
@@ -95,7 +101,8 @@ func ConsumeCommand(a *cli.App) *cobra.Command {
 			"the brokers assign the partitions, and the group reports the strategy uniform")
 	fs.Int32SliceVarP(&o.partitions, "partitions", "p", nil, "only these partitions; not with --group")
 	fs.StringVar(&o.from, "from", "earliest", fromHelp)
-	fs.StringVar(&o.until, "until", "forever", "when to stop: end, count:N or forever")
+	fs.StringVar(&o.until, "until", "forever",
+		"when to stop: end, offset:N, PARTITION@OFFSET, time:T, count:N or forever")
 	fs.Int64VarP(&o.count, "count", "n", 0, "stop after this many records; the same as --until count:N")
 	fs.StringVarP(&o.format, "format", "f", "", "format string for each record; see above")
 	fs.BoolVar(&o.decode, "decode", false,
@@ -112,12 +119,9 @@ func ConsumeCommand(a *cli.App) *cobra.Command {
 }
 
 // parse checks the options against one another.
-func (o *ConsumeOptions) parse() (err error) {
-	if o.Start, err = ParseFrom(o.from); err != nil {
-		return err
-	}
-	count := int64(0)
-	if o.UntilEnd, count, err = parseUntil(o.until); err != nil {
+func (o *ConsumeOptions) parse() error {
+	count, err := o.parseRange()
+	if err != nil {
 		return err
 	}
 	switch {
@@ -173,6 +177,7 @@ func runConsume(ctx context.Context, a *cli.App, topic string, o ConsumeOptions)
 		return err
 	}
 	WarnAboutTime(a, "--from", o.from)
+	WarnAboutTime(a, "--until", o.until)
 	out, err := NewRecordWriter(a, o.format)
 	if err != nil {
 		return err
@@ -183,12 +188,16 @@ func runConsume(ctx context.Context, a *cli.App, topic string, o ConsumeOptions)
 		if err != nil {
 			return err
 		}
+		if err := o.checkTimes(ctx, a, c, topic, n); err != nil {
+			return err
+		}
 		source, err := OpenSource(ctx, c, topic, n, o)
 		if err != nil {
 			return err
 		}
 		decodeWith(ctx, a, c.Admin(), out, o)
 		filterWith(ctx, a, c.Admin(), out, filters)
+		o.selectByTime(out)
 		err = Pump(ctx, source, out, o.count)
 		closing = source.Close()
 		return err
@@ -206,15 +215,9 @@ func OpenSource(
 	if err != nil {
 		return nil, err
 	}
-	var ends map[client.TopicPartition]int64
-	if o.UntilEnd {
-		end := client.Latest()
-		if o.committed {
-			end = end.Committed()
-		}
-		if ends, err = OffsetsAt(ctx, c, wanted, end); err != nil {
-			return nil, err
-		}
+	ends, err := o.findEnds(ctx, c, wanted)
+	if err != nil {
+		return nil, err
 	}
 	if o.Group != "" {
 		return newGroupSource(c, topic, ends, o)
@@ -272,8 +275,7 @@ func OffsetsAt(
 
 // RecordSource is where consume gets records from.
 type RecordSource interface {
-	// Poll returns the next records. A source with an end returns none after PollInterval, so that its caller asks
-	// finished.
+	// Poll returns the next records. A source with an end may return none, so that its caller asks Finished.
 	Poll(ctx context.Context) ([]*client.Record, error)
 	// Finished tells whether everything up to the end was polled. A source without an end is never finished.
 	Finished(ctx context.Context) (bool, error)
@@ -331,7 +333,7 @@ func PollFor(
 // partitionSource reads partitions without a group.
 type partitionSource struct {
 	consumer *client.Consumer
-	ends     map[client.TopicPartition]int64 // nil: it reads for ever
+	finished bool
 }
 
 // newTopicSource reads all partitions of a topic, also those that are added meanwhile.
@@ -365,27 +367,25 @@ func NewPartitionSource(
 	if err := consumer.Assign(assignments...); err != nil {
 		return nil, errors.Join(err, consumer.Close())
 	}
-	return &partitionSource{consumer: consumer, ends: ends}, nil
+	for tp, end := range ends {
+		// An offset needs no lookup, so the call does not wait.
+		if err := consumer.StopAt(context.Background(), client.AtOffset(end), tp); err != nil {
+			return nil, errors.Join(err, consumer.Close())
+		}
+	}
+	return &partitionSource{consumer: consumer}, nil
 }
 
 func (s *partitionSource) Poll(ctx context.Context) ([]*client.Record, error) {
-	records, err := PollFor(ctx, s.ends != nil, PollInterval, s.consumer.Poll)
-	return beforeEnds(records, s.ends), err
+	records, err := s.consumer.Poll(ctx)
+	if err == io.EOF {
+		s.finished = true
+		return nil, nil
+	}
+	return records, err
 }
 
-// Finished forgets the partitions that are read up to their end.
-func (s *partitionSource) Finished(context.Context) (bool, error) {
-	if s.ends == nil {
-		return false, nil
-	}
-	for tp, end := range s.ends {
-		if at, ok := s.consumer.Position(tp); end == 0 || ok && at >= end {
-			s.consumer.Unassign(tp)
-			delete(s.ends, tp)
-		}
-	}
-	return len(s.ends) == 0, nil
-}
+func (s *partitionSource) Finished(context.Context) (bool, error) { return s.finished, nil }
 
 func (s *partitionSource) Printed(context.Context, []*client.Record) error { return nil }
 
@@ -464,8 +464,6 @@ func FromClient(r *client.Record) *Consumed {
 		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, TimestampMs: r.Timestamp.UnixMilli(), Key: r.Key,
 		Value: r.Value,
 	}
-	for _, h := range properties.Complete(&record.Record{Timestamp: c.TimestampMs, Headers: r.Headers}) {
-		c.Headers = append(c.Headers, Header{Key: h.Key, Value: h.Value})
-	}
+	c.Headers = properties.Complete(&record.Record{Timestamp: c.TimestampMs, Headers: r.Headers})
 	return c
 }

@@ -74,9 +74,7 @@ func (f *recordFilter) matches(ctx context.Context, c *Consumed) (_ bool, err er
 	if r.Value, err = f.searchable(ctx, c, c.Value, schemaid.ValueHeader); err != nil {
 		return false, err
 	}
-	for _, h := range c.Headers {
-		r.Headers = append(r.Headers, record.HeaderField{Key: h.Key, Value: h.Value})
-	}
+	r.Headers = c.Headers
 	for _, filter := range f.filters {
 		if !filter.Match(&r) {
 			return false, nil

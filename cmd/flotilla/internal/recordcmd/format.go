@@ -9,6 +9,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/proto/replay"
 )
 
 // Consumed is a record as consume prints it. A nil key or value is null.
@@ -23,10 +25,7 @@ type Consumed struct {
 	keyDecoded, valueDecoded *decodedPart
 }
 
-type Header struct {
-	Key   string
-	Value []byte
-}
+type Header = record.HeaderField
 
 const formatHelp = `  %s  value            %S  length of the value (-1: null)   %R  that length, 4 bytes big-endian
   %k  key              %K  length of the key (-1: null)
@@ -163,54 +162,15 @@ func escape(s string) (c byte, used int, err error) {
 	return byte(n), 3, nil
 }
 
-// ConsumedJSON is a record in JSON. Keys and values that are not UTF-8 are given in base64 under another name.
-type ConsumedJSON struct {
-	Topic       string       `json:"topic"`
-	Partition   int32        `json:"partition"`
-	Offset      int64        `json:"offset"`
-	Timestamp   string       `json:"timestamp"`
-	TimestampMs int64        `json:"timestampMs"`
-	Key         *string      `json:"key"`
-	KeyBase64   []byte       `json:"keyBase64,omitempty"`
-	Value       *string      `json:"value"`
-	ValueBase64 []byte       `json:"valueBase64,omitempty"`
-	Headers     []headerJSON `json:"headers,omitempty"`
-
-	KeyDecoded   *decodedPart `json:"keyDecoded,omitempty"`
-	ValueDecoded *decodedPart `json:"valueDecoded,omitempty"`
-}
-
-type headerJSON struct {
-	Key         string  `json:"key"`
-	Value       *string `json:"value"`
-	ValueBase64 []byte  `json:"valueBase64,omitempty"`
-}
+// ConsumedJSON is a record in JSON.
+type ConsumedJSON = replay.Line
 
 func (r *Consumed) ToJSON() ConsumedJSON {
-	j := ConsumedJSON{
-		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset,
-		Timestamp: cli.FormatMillis(r.TimestampMs), TimestampMs: r.TimestampMs,
-		KeyDecoded: r.keyDecoded, ValueDecoded: r.valueDecoded,
-	}
-	j.Key, j.KeyBase64 = textOrBase64(r.Key)
-	j.Value, j.ValueBase64 = textOrBase64(r.Value)
-	for _, h := range r.Headers {
-		hj := headerJSON{Key: h.Key}
-		hj.Value, hj.ValueBase64 = textOrBase64(h.Value)
-		j.Headers = append(j.Headers, hj)
-	}
+	j := replay.NewLine(r.Topic, r.Partition, record.Record{
+		Offset: record.Offset(r.Offset), Timestamp: r.TimestampMs, Key: r.Key, Value: r.Value, Headers: r.Headers,
+	})
+	j.KeyDecoded, j.ValueDecoded = (*replay.Decoded)(r.keyDecoded), (*replay.Decoded)(r.valueDecoded)
 	return j
-}
-
-func textOrBase64(b []byte) (*string, []byte) {
-	if b == nil {
-		return nil, nil
-	}
-	if !utf8.Valid(b) {
-		return nil, b
-	}
-	s := string(b)
-	return &s, nil
 }
 
 // printableVerb escapes what a verb of a record format appends.

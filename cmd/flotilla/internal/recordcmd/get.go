@@ -32,6 +32,7 @@ const getExample = `  flotilla get accounts ada
 
 func GetCommand(a *cli.App) *cobra.Command {
 	var o getOptions
+	var from *cli.PositionFlag
 	cmd := &cobra.Command{
 		Use:         "get TOPIC KEY",
 		Short:       "Print the latest record or the history of a key",
@@ -40,6 +41,9 @@ func GetCommand(a *cli.App) *cobra.Command {
 		Args:        cli.ExactArgs("TOPIC", "KEY"),
 		Annotations: map[string]string{cli.AnnotationFormats: cli.OutputRaw},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := from.Apply(&o.partition); err != nil {
+				return err
+			}
 			o.print.decodeSet = cmd.Flags().Changed("decode")
 			return runGet(cmd.Context(), a, args[0], args[1], o)
 		},
@@ -47,6 +51,7 @@ func GetCommand(a *cli.App) *cobra.Command {
 	fs := cmd.Flags()
 	fs.BoolVar(&o.history, "history", false, "print all records of the key, oldest first")
 	fs.Int64Var(&o.from, "from-offset", 0, "with --history: skip the records below this offset")
+	from = cli.AcceptPosition(fs, "from-offset")
 	fs.IntVarP(&o.count, "count", "n", 0, "with --history: stop after this many records")
 	fs.Int32VarP(&o.partition, "partition", "p", -1, "the key's partition; -1: by the topic's key.index.partitioner")
 	fs.BoolVar(&o.base64, "key-base64", false, "KEY is in base64")

@@ -1,6 +1,7 @@
 package recordcmd
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -26,11 +27,42 @@ type StartAt struct {
 	value int64
 }
 
-const fromHelp = "start position: earliest, latest, offset:N, time:T (date, -1h or Unix ms), or last:N (the last N " +
-	"records of each partition)"
+const fromHelp = "start position: earliest, latest, offset:N, PARTITION@OFFSET, time:T (date, -1h or Unix ms), or " +
+	"last:N (the last N records of each partition)"
 
-// ParseFrom reads the value of --from.
-func ParseFrom(s string) (StartAt, error) {
+// Time is zero unless the start is a time.
+func (s StartAt) Time() time.Time {
+	if s.Kind != startTime {
+		return time.Time{}
+	}
+	return time.UnixMilli(s.value)
+}
+
+// CutPartition turns 2@5, offset:2@5 and offset:2:5 into offset:5, and sets partitions to 2. It returns any other value
+// as it is. A bare 10:30 is no position, because it may be meant as a time.
+func CutPartition(flag, value string, partitions *[]int32) (string, error) {
+	position := value
+	if name, arg, hasArg := CutKeyword(value); name == "offset" && strings.ContainsAny(arg, "@:") {
+		position = arg
+	} else if hasArg || !strings.Contains(value, "@") {
+		return value, nil
+	}
+	partition, offset, err := units.ParsePosition(position)
+	if err != nil {
+		return "", cli.WrapOption(flag, err)
+	}
+	if slices.ContainsFunc(*partitions, func(p int32) bool { return p != partition }) {
+		return "", cli.UsageErrorf("%s %s selects partition %d, but another flag selects %s", flag, value, partition,
+			cli.JoinInts(*partitions))
+	}
+	*partitions = []int32{partition}
+	return "offset:" + strconv.FormatInt(offset, 10), nil
+}
+
+// ParseFrom reads the value of --from, after CutPartition.
+func ParseFrom(s string) (StartAt, error) { return parsePlace("--from", s, time.Now()) }
+
+func parsePlace(flag, s string, now time.Time) (StartAt, error) {
 	name, arg, hasArg := CutKeyword(s)
 	switch {
 	case name == "earliest" && !hasArg:
@@ -39,18 +71,19 @@ func ParseFrom(s string) (StartAt, error) {
 		return StartAt{Kind: startLatest}, nil
 	case name == "offset" && hasArg:
 		n, err := parseCount(arg)
-		return StartAt{Kind: startOffset, value: n}, cli.WrapOption("--from "+s, err)
+		return StartAt{Kind: startOffset, value: n}, cli.WrapOption(flag+" "+s, err)
 	case name == "last" && hasArg:
 		n, err := parseCount(arg)
-		return StartAt{Kind: StartLast, value: n}, cli.WrapOption("--from "+s, err)
+		return StartAt{Kind: StartLast, value: n}, cli.WrapOption(flag+" "+s, err)
 	case name == "time" && hasArg:
-		ms, err := units.ParseTime(arg, time.Now())
-		return StartAt{Kind: startTime, value: ms}, cli.WrapOption("--from "+s, err)
+		ms, err := units.ParseTime(arg, now)
+		return StartAt{Kind: startTime, value: ms}, cli.WrapOption(flag+" "+s, err)
 	}
-	return StartAt{}, cli.UsageErrorf("--from %q: use earliest, latest, offset:N, time:T or last:N", s)
+	return StartAt{}, cli.UsageErrorf("%s %q: use earliest, latest, offset:N, PARTITION@OFFSET, time:T or last:N",
+		flag, s)
 }
 
-// parseUntil reads the value of --until; count is 0 unless it is count:N.
+// parseUntil reads a value of --until that is no offset or time; count is 0 unless it is count:N.
 func parseUntil(s string) (untilEnd bool, count int64, err error) {
 	name, arg, hasArg := CutKeyword(s)
 	switch {
@@ -65,7 +98,7 @@ func parseUntil(s string) (untilEnd bool, count int64, err error) {
 		}
 		return false, n, cli.WrapOption("--until "+s, err)
 	}
-	return false, 0, cli.UsageErrorf("--until %q: use end, count:N or forever", s)
+	return false, 0, cli.UsageErrorf("--until %q: use end, offset:N, PARTITION@OFFSET, time:T, count:N or forever", s)
 }
 
 func parseCount(s string) (int64, error) {

@@ -41,6 +41,7 @@ type ProduceOptions struct {
 	noProgress      bool
 	ifLast          lastOffset
 	appendID        string
+	imports         importOptions
 
 	keySchema, valueSchema encodeOptions
 	readable               bool
@@ -77,6 +78,8 @@ skipped and counted.
 With --csv, each row of a CSV or TSV file becomes a JSON object whose fields the header names, and
 --key-column chooses the key. Every cell is a string, unless the schema of --value-subject gives it a type.
 
+` + importHelp + `
+
 A record is acknowledged once a quorum has it on disk (topic setting flush=quorum). An invalid or
 oversized line is rejected and its number reported. By default the command stops at that line;
 --on-error skip continues. Both exit with code 6. If only the broker finds a record too large (the
@@ -104,6 +107,7 @@ const LingerHelp = "time to wait for a batch to fill; by default there is no wai
 
 func ProduceCommand(a *cli.App) *cobra.Command {
 	var o ProduceOptions
+	var ifLast *cli.PositionFlag
 	cmd := &cobra.Command{
 		Use:     "produce TOPIC",
 		Short:   "Produce lines or CSV rows as records",
@@ -111,6 +115,12 @@ func ProduceCommand(a *cli.App) *cobra.Command {
 		Example: produceExample,
 		Args:    cli.ExactArgs("TOPIC"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := ifLast.Apply(&o.Partition); err != nil {
+				return err
+			}
+			if err := o.prepareImport(cmd.Flags()); err != nil {
+				return err
+			}
 			return RunProduce(cmd.Context(), a, args[0], o)
 		},
 	}
@@ -119,6 +129,8 @@ func ProduceCommand(a *cli.App) *cobra.Command {
 	fs.AddFlagSet(o.InputFlags())
 	fs.StringVar(&o.key.fixed, "key", "", "the key of every record")
 	fs.Var(&o.ifLast, "if-last-offset", "store the input only if this is its key's last offset; none: a new key")
+	ifLast = cli.AcceptPosition(fs, "if-last-offset")
+	o.imports.register(fs)
 	fs.StringVar(&o.appendID, "append-id", "", "with --if-last-offset: a unique ID that identifies a repeated append")
 	fs.StringVar(&o.key.jsonField, "key-json", "", "the key is this field of the line's JSON object; nested fields as a.b")
 	fs.StringVar(&o.key.separator, "key-separator", "",
@@ -249,7 +261,7 @@ func (o *ProduceOptions) producerOptions(compression record.Compression) []clien
 	if o.Compression != compressionAuto {
 		opts = append(opts, client.WithCompression(compression))
 	}
-	if o.Partition >= 0 {
+	if o.Partition >= 0 || o.imports.keepPartitions {
 		opts = append(opts, client.WithPartitioner(client.Manual()))
 	}
 	return opts
@@ -311,9 +323,12 @@ func RunProduce(ctx context.Context, a *cli.App, topic string, o ProduceOptions)
 		if err != nil {
 			return err
 		}
-		open, err := o.opener(ctx, c.Admin(), toRecord, settings)
+		open, err := o.opener(ctx, c.Admin(), warnAboutExport(a.Stderr, toRecord), settings)
 		if err != nil {
 			return err
+		}
+		if o.imports.enabled {
+			open = (&importSource{options: &o, topic: topic, partitions: n, settings: settings}).open
 		}
 		if o.ifLast.text != "" {
 			return produceIf(ctx, a, keysOf(c, topic, o.Partition), o,

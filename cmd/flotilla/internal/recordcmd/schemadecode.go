@@ -2,12 +2,12 @@ package recordcmd
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"io"
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/proto/replay"
 	"github.com/flotilla-log/flotilla/proto/schema"
 	"github.com/flotilla-log/flotilla/proto/schema/pubsubschema"
 	"github.com/flotilla-log/flotilla/proto/schema/schemaid"
@@ -17,10 +17,7 @@ import (
 const schemasCached = 1000
 
 // decodedPart is a key or value that has a schema.
-type decodedPart struct {
-	SchemaID int32           `json:"schemaId"`
-	Data     json.RawMessage `json:"data"`
-}
+type decodedPart replay.Decoded
 
 // schemaDecoder turns keys and values into JSON for consume.
 type schemaDecoder struct {

@@ -82,7 +82,7 @@ func errNoReader(list *client.ReaderList, topic, name string) error {
 func resetReaderCommand(a *cli.App) *cobra.Command {
 	var target string
 	var execute bool
-	var to client.Position
+	var to recordcmd.StartAt
 	cmd := &cobra.Command{
 		Use:   "reset-reader TOPIC READER",
 		Short: "Move a reader to the earliest or latest message, or to a time",
@@ -104,15 +104,15 @@ Without --execute, this is a dry run. A queue's own workers have the name of the
 		if err != nil || !slices.Contains([]string{"earliest", "latest", "time"}, keyword) {
 			return cli.UsageErrorf("--to %q: use earliest, latest or time:T", target)
 		}
-		to = start.Position()
+		to = start
 		return nil
 	}
 	return onReader(a, cmd, parse, func(ctx context.Context, admin *client.Admin, r client.ReaderRef) error {
-		moves, err := admin.ResetReader(ctx, r, to, !execute)
+		moves, err := admin.ResetReader(ctx, r, to.Position(), !execute)
 		if err != nil {
 			return err
 		}
-		return groupcmd.EmitResets(a, moves, execute)
+		return groupcmd.ResetReport{Resets: moves, Executed: execute, Sought: to.Time()}.Emit(ctx, a, admin)
 	})
 }
 

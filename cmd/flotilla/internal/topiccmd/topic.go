@@ -314,6 +314,7 @@ pass --yes.`,
 func deleteRecordsCommand(a *cli.App) *cobra.Command {
 	var partition int32
 	var before int64
+	var position *cli.PositionFlag
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "delete-records TOPIC",
@@ -323,6 +324,9 @@ freed in whole segments. This cannot be undone. Confirm at the prompt, or pass -
 		Example: "  flotilla topic delete-records orders --partition 3 --before 120000 --yes",
 		Args:    cli.ExactArgs("TOPIC"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := position.Apply(&partition); err != nil {
+				return err
+			}
 			if partition < 0 || before < -1 || !cmd.Flags().Changed("before") {
 				return cli.UsageErrorf("--partition and --before are needed, 0 or more (--before -1: everything there is now)")
 			}
@@ -348,6 +352,7 @@ freed in whole segments. This cannot be undone. Confirm at the prompt, or pass -
 	fs := cmd.Flags()
 	fs.Int32VarP(&partition, "partition", "p", -1, "the partition")
 	fs.Int64Var(&before, "before", 0, "delete records below this offset; -1: all current records")
+	position = cli.AcceptPosition(fs, "before")
 	fs.BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt")
 	cli.CLIOnly(cmd, "yes", "partition", "before")
 	return cmd
