@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"slices"
 	"sync/atomic"
 	"testing"
 )
@@ -23,7 +24,8 @@ func TestFollowersRecycleBuffersAcrossElections(t *testing.T) {
 			c.fill(10, 4<<10)
 			return c.buffers.recycled.Load() >= want
 		})
-		old, others := c.leader(), c.followers()
+		old := c.leader()
+		others := slices.DeleteFunc(c.running(), func(n *node) bool { return n == old })
 		c.isolate(old)
 		c.leader(others...)
 		c.heal()

@@ -322,7 +322,7 @@ func FuzzClaims(f *testing.F) {
 	g := fl.group(tr, 1, GroupOptions{})
 	g.SetClaimant(&claimant{term: 1, leader: "2"})
 	f.Fuzz(func(t *testing.T, payload []byte, reply bool) {
-		c := &conn{t: tr, peer: "2", done: make(chan struct{}), err: errStopped, sendWindows: tr.newSendWindows()}
+		c := &conn{t: tr, peer: "2", done: make(chan struct{}), err: errStopped}
 		if reply {
 			_ = c.claimsReply(payload)
 		} else {

@@ -37,7 +37,7 @@ func transit(bytes int64) time.Duration {
 // acceptor sends replies. A conn owns a reader goroutine and a writer goroutine, and the acceptor of a data connection
 // also its answerer's. All are ended by fail and waited for by the transport.
 //
-// Lock order: mu is innermost but for the windows; nothing else is called with it held.
+// Lock order: mu is innermost; nothing is called with it held.
 type conn struct {
 	t       *Transport
 	nc      net.Conn
@@ -47,9 +47,10 @@ type conn struct {
 	dialled bool // we are the dialler
 	// the cluster ID agreed on, "" while neither side knew one and they were not pledged to begin the same one
 	cluster string
+	lanes   int // of a dialled data connection: how many there may be to its peer
 
-	*sendWindows
-	lanes     int       // the connections that share sendWindows
+	out       window    // what is in queue
+	loads     window    // data of deferred entries that is not yet in queue
 	served    callBytes // of the calls being handled
 	answerer  *answerer // nil unless this is the acceptor of a data connection
 	wake      chan struct{}
@@ -68,23 +69,11 @@ type conn struct {
 	serving map[uint64]func() // cancel functions of calls being handled
 }
 
-// sendWindows bound the memory of what waits to be sent. They may outlive a connection.
-type sendWindows struct {
-	out   window // what is in a queue
-	loads window // data of deferred entries that is not yet in a queue
-}
-
-func (t *Transport) newSendWindows() *sendWindows {
-	return &sendWindows{
-		out:   window{maxCount: sendFrames, maxBytes: cmp.Or(t.cfg.MaxSendBytes, sendQueue)},
-		loads: window{maxCount: 1 << 30, maxBytes: cmp.Or(t.cfg.MaxSendBytes, loadBytes)},
-	}
-}
-
 func newConn(t *Transport, nc net.Conn, br *bufio.Reader, peer raft.ServerAddress, p purpose, dialled bool) *conn {
 	c := &conn{t: t, nc: nc, br: br, peer: peer, purpose: p, dialled: dialled,
-		sendWindows: t.newSendWindows(), lanes: 1,
-		wake: make(chan struct{}, 1), done: make(chan struct{}),
+		out:   window{maxCount: sendFrames, maxBytes: cmp.Or(t.cfg.MaxSendBytes, sendQueue)},
+		loads: window{maxCount: 1 << 30, maxBytes: cmp.Or(t.cfg.MaxSendBytes, loadBytes)},
+		wake:  make(chan struct{}, 1), done: make(chan struct{}),
 		pending: map[uint64]*call{}, serving: map[uint64]func(){}}
 	c.lastRead.Store(int64(t.now()))
 	c.beats = newBatch(c)
@@ -129,15 +118,9 @@ func (c *conn) end(cause error, onlyIdle bool) {
 		cancel()
 	}
 	for _, f := range queue {
-		c.drop(f)
+		f.release()
 	}
 	c.t.connLost(c, cause)
-}
-
-// drop discards a frame that has entered the send window.
-func (c *conn) drop(f *frame) {
-	c.out.leave(1, int64(f.size))
-	f.release()
 }
 
 // errStopped says that the caller's stop channel closed.
@@ -186,7 +169,7 @@ func (c *conn) enqueue(f *frame) (first bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.err != nil {
-		c.drop(f)
+		f.release()
 		return false, c.err
 	}
 	c.queue = append(c.queue, f)
@@ -227,7 +210,7 @@ func (c *conn) writeBatch(w *batchWriter) bool {
 		return false
 	}
 	c.lastWrite.Store(int64(c.t.now()))
-	_ = c.nc.SetWriteDeadline(time.Now().Add(c.t.cfg.WriteTimeout + transit(int64(size)*int64(c.lanes))))
+	_ = c.nc.SetWriteDeadline(time.Now().Add(c.t.cfg.WriteTimeout + transit(int64(size))))
 	err := w.write(c.nc, frames)
 	for _, f := range frames {
 		f.release()

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"errors"
 	"math/bits"
 
@@ -11,9 +12,11 @@ import (
 // data connections to each peer, called lanes. A group's ID decides its lane, which keeps its appends in order.
 //
 // Lane 0 has purposeData, and the peer's welcome on it says how many lanes the peer wants. Older releases say nothing,
-// and get one. All lanes to a peer share one limit of queued bytes.
+// and get one. Each lane has an equal part of the peer's limit of queued bytes, so a blocked lane stops no other.
 const (
 	lanesMax = 16
+	// laneBytesMin is the smallest part of MaxSendBytes for a lane. One frame on each lane may exceed the part.
+	laneBytesMin = 1 << 20
 	// purposeLanes plus n is the purpose of lane n, from 1 on. The number is the protocol's.
 	purposeLanes purpose = 128
 )
@@ -42,15 +45,29 @@ func (g *Group) liveConn(target raft.ServerAddress) (*conn, error) {
 	if lane == 0 {
 		return first, nil
 	}
-	c, err := g.t.connTo(target, purposeLanes+purpose(lane), g.closed)
+	use := purposeLanes + purpose(lane)
+	if p := g.t.peer(target); p.dialFailed(use) {
+		c, _, _ := p.line(use) // dials again in the background
+		return cmp.Or(c, first), nil
+	}
+	c, err := g.t.connTo(target, use, g.closed)
 	if errors.Is(err, ErrUnreachable) {
 		return first, nil
 	}
 	return c, err
 }
 
+// dialFailed reports whether the last dial for a purpose has failed.
+func (p *peer) dialFailed(use purpose) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	l := p.lines[use]
+	return l != nil && l.backoff > 0
+}
+
 // joinLanes makes a dialled data connection one of its peer's lanes. wanted is the number in the peer's welcome.
 func (c *conn) joinLanes(wanted uint8) {
-	c.lanes = max(1, min(c.t.cfg.DataConnections, int(wanted)))
-	c.sendWindows = c.t.peer(c.peer).lanes
+	c.lanes = max(1, min(c.t.cfg.DataConnections, int(wanted), int(c.out.maxBytes/laneBytesMin)))
+	c.out.maxBytes /= int64(c.lanes)
+	c.loads.maxBytes /= int64(c.lanes)
 }

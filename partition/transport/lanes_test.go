@@ -89,9 +89,14 @@ func TestFirstLaneReplacesOneThatCannotConnect(t *testing.T) {
 	f := newFleet(t)
 	var dials atomic.Int32
 	a := f.start("1", withLanes(2), func(c *Config) {
+		c.DialTimeout = unwaited
 		dial := c.Dial
 		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
-			if n := dials.Add(1); n > 1 {
+			n := dials.Add(1)
+			if n > 2 {
+				<-ctx.Done()
+			}
+			if n > 1 {
 				return nil, errors.New("too many open files")
 			}
 			return dial(ctx, network, addr)
@@ -100,12 +105,13 @@ func TestFirstLaneReplacesOneThatCannotConnect(t *testing.T) {
 	b, id := f.start("2", withLanes(2)), groupOnLane(1, 2)
 	leader, follower := f.group(a, id, GroupOptions{}), f.group(b, id, GroupOptions{})
 	within(t, "the appends", func() { replicateInOrder(t, leader, follower) })
-	if dials.Load() < 2 {
-		t.Error("the second lane was not tried")
-	}
+	eventually(t, "the lane is dialled again", func() bool {
+		within(t, "the appends while a dial hangs", func() { replicateInOrder(t, leader, follower) })
+		return dials.Load() > 2
+	})
 }
 
-func TestLanesShareOneLimitAndALostOneFreesItsPart(t *testing.T) {
+func TestLanesDivideTheLimitAndFailAlone(t *testing.T) {
 	f := newFleet(t)
 	a := f.start("1", withLanes(2), func(c *Config) {
 		c.MaxSendBytes = 4 << 20
@@ -127,20 +133,16 @@ func TestLanesShareOneLimitAndALostOneFreesItsPart(t *testing.T) {
 	stopped := make(chan struct{})
 	close(stopped)
 	trySend := func(c *conn) error { return c.send(bytesFrame(header{kind: kindAppend}, make([]byte, 1<<20)), stopped) }
-	for range 3 {
-		if err := trySend(lanes[1]); err != nil {
-			t.Fatal(err)
+	for i, c := range lanes { // the first one is blocked and full when the second one is used
+		if err := trySend(c); err != nil {
+			t.Fatalf("lane %d: %v", i, err)
+		}
+		if err := trySend(c); !errors.Is(err, errStopped) {
+			t.Fatalf("lane %d, a frame beyond its part: %v", i, err)
 		}
 	}
-	if err := trySend(lanes[0]); !errors.Is(err, errStopped) {
-		t.Fatalf("a frame beyond the limit of both lanes: %v", err)
-	}
 	lanes[1].fail(ErrTimeout)
-	if err := trySend(lanes[1]); !errors.Is(err, ErrConnLost) {
-		t.Errorf("a frame for the lost lane: %v", err)
-	}
-	eventually(t, "nothing is counted", func() bool { return lanes[0].out.held() == 0 })
-	if err := trySend(lanes[0]); err != nil || a.Gone("2") {
+	if err := lanes[0].failure(); err != nil || a.Gone("2") {
 		t.Errorf("the other lane: %v, and the peer is gone: %v", err, a.Gone("2"))
 	}
 }

@@ -62,7 +62,6 @@ type peer struct {
 
 	catchUps chan struct{} // a place for each catch-up frame under way
 	claims   claimsOut
-	lanes    *sendWindows // of all data connections to the peer
 
 	mu          sync.Mutex
 	lines       map[purpose]*line
@@ -92,8 +91,7 @@ func (t *Transport) peer(addr raft.ServerAddress) *peer {
 	if p := t.peers[addr]; p != nil {
 		return p
 	}
-	p = &peer{t: t, addr: addr, lines: map[purpose]*line{}, catchUps: make(chan struct{}, catchUpFrames),
-		lanes: t.newSendWindows()}
+	p = &peer{t: t, addr: addr, lines: map[purpose]*line{}, catchUps: make(chan struct{}, catchUpFrames)}
 	t.peers[addr] = p
 	return p
 }

@@ -75,7 +75,7 @@ type Config struct {
 	MaxCalls         int   // calls being handled at a time: 256
 
 	// DataConnections is how many connections carry appends to a peer that wants as many: 1, and at most 16. They
-	// share one MaxSendBytes.
+	// divide MaxSendBytes among them.
 	DataConnections int
 	// Buffers has the memory in which appends arrive; nil: each is allocated.
 	Buffers Buffers
