@@ -20,6 +20,7 @@ type apache struct {
 	processes
 	kafkaClient
 	clients []string // host:port
+	setup   setup
 }
 
 // jvmOptions are those of Kafka's own start script.
@@ -37,35 +38,39 @@ func java(classPath string, options []string, class string, args ...string) []st
 }
 
 type apacheOptions struct {
-	synced bool          // flush every batch before it counts as stored
-	certs  *certificates // clients and replication use TLS
-	links  *links        // replication passes them; not together with certs
+	synced bool // flush every batch before it counts as stored
+	setup
 }
 
 // newApache formats the nodes' directories.
 func newApache(jars, dir string, o apacheOptions, log io.Writer) (*apache, error) {
-	a := &apache{java: jars, dir: dir, processes: processes{log: log}}
-	ports, err := a.reserve(3 * servers)
+	a := &apache{java: jars, dir: dir, processes: processes{log: log}, setup: o.setup}
+	nodes := o.nodes()
+	ports, err := a.reserve(3 * nodes)
 	if err != nil {
 		return nil, err
 	}
 	a.clients, a.certs = ports[:servers], o.certs
 	if o.certs != nil {
-		a.clients = ports[2*servers:]
+		a.clients = ports[2*nodes:]
 	}
 	var voters []string
-	for i, addr := range ports[servers : 2*servers] {
+	for i, addr := range ports[nodes : nodes+servers] {
 		voters = append(voters, fmt.Sprintf("%d@%s", i+1, addr))
 	}
-	for i := range servers {
+	for i := range nodes {
+		roles, listeners := "broker", "listeners=PLAINTEXT://"+ports[i]
+		if i != spare {
+			roles += ",controller"
+			listeners += ",CONTROLLER://" + ports[nodes+i]
+		}
 		conf := []string{
-			"process.roles=broker,controller", fmt.Sprintf("node.id=%d", i+1),
+			"process.roles=" + roles, fmt.Sprintf("node.id=%d", i+1),
 			"controller.quorum.voters=" + strings.Join(voters, ","), "controller.listener.names=CONTROLLER",
 			"log.dirs=" + filepath.Join(dir, fmt.Sprint("n", i)), "min.insync.replicas=2",
 			"group.initial.rebalance.delay.ms=0", fmt.Sprint("log.segment.delete.delay.ms=", deleteDelay.Milliseconds()),
 			fmt.Sprint("log.retention.check.interval.ms=", retentionCheck.Milliseconds()),
 		}
-		listeners := fmt.Sprintf("listeners=PLAINTEXT://%s,CONTROLLER://%s", ports[i], ports[servers+i])
 		if o.certs != nil {
 			listeners += ",SSL://" + a.clients[i]
 			conf = append(conf, "ssl.client.auth=required", "inter.broker.listener.name=SSL",
@@ -73,8 +78,8 @@ func newApache(jars, dir string, o apacheOptions, log io.Writer) (*apache, error
 			conf = append(conf, o.certs.properties(brokerCertificate(i))...)
 		}
 		if o.links != nil {
-			replication := ports[2*servers+i]
-			link, err := o.links.to(replication)
+			replication := ports[2*nodes+i]
+			link, err := o.links.to(i, replication)
 			if err != nil {
 				return nil, err
 			}
@@ -97,9 +102,9 @@ func newApache(jars, dir string, o apacheOptions, log io.Writer) (*apache, error
 func (a *apache) config(i int) string { return filepath.Join(a.dir, fmt.Sprintf("n%d.properties", i)) }
 
 func (a *apache) format() error {
-	errs := make([]error, servers)
+	errs := make([]error, a.setup.nodes())
 	var wg sync.WaitGroup
-	for i := range servers {
+	for i := range errs {
 		wg.Go(func() {
 			argv := java(jarsIn(a.java), []string{"-XX:TieredStopAtLevel=1"}, "kafka.tools.StorageTool",
 				"format", "--cluster-id", "Zmxvc3QtaW4tYS1mbGVldA", "--config", a.config(i))
@@ -122,9 +127,9 @@ func (a *apache) boot(ctx context.Context) error {
 	return a.serving(ctx)
 }
 
-func (a *apache) start(context.Context) error {
+func (a *apache) start(ctx context.Context) error {
 	for i := range servers {
-		if err := a.launch(i, java(jarsIn(a.java), jvmOptions, "kafka.Kafka", a.config(i))...); err != nil {
+		if err := a.startOne(ctx, i); err != nil {
 			return err
 		}
 	}

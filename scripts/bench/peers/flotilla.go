@@ -36,31 +36,30 @@ type flotillaByKafka struct {
 	kafkaClient
 }
 
-func newFlotillaByKafka(
-	binary string, flags []string, certs *certificates, links *links, profiles bool,
-) (*flotillaByKafka, error) {
-	cfg := procs.Config{Binary: binary, Brokers: servers, Kafka: true, Metrics: profiles, Extra: flags}
-	own := make([][]string, servers) // the further flags of each broker
-	cfg.Wrap = func(i int, argv []string) []string { return append(argv, own[i]...) }
+func newFlotillaByKafka(binary string, flags []string, s setup, profiles bool) (*flotillaByKafka, error) {
+	cfg := procs.Config{Binary: binary, Brokers: s.nodes(), Expect: servers, Kafka: true,
+		Metrics: profiles || s.operated, Extra: flags}
+	own := make([][]string, s.nodes()) // the further flags of each broker
+	cfg.Wrap = func(i int, argv []string) []string { return s.wrap(i, append(argv, own[i]...)) }
 	c, err := procs.NewCluster(cfg)
-	for i := 0; i < servers && err == nil; i++ {
-		if certs != nil {
-			own[i] = append(own[i], "--tls-dir", certs.path(brokerCertificate(i)))
+	for i := 0; i < s.nodes() && err == nil; i++ {
+		if s.certs != nil {
+			own[i] = append(own[i], "--tls-dir", s.certs.path(brokerCertificate(i)))
 		}
-		if links != nil {
+		if s.links != nil {
 			var link string
-			link, err = links.to(c.PeerAddr(i))
+			link, err = s.links.to(i, c.PeerAddr(i))
 			own[i] = append(own[i], "--advertise-peer-addr", link)
 		}
 	}
-	return &flotillaByKafka{brokers{c}, kafkaClient{certs: certs}}, err
+	return &flotillaByKafka{brokers{c}, kafkaClient{certs: s.certs}}, err
 }
 
 func (f *flotillaByKafka) boot(ctx context.Context) error {
 	if err := f.cluster.StartAll(ctx); err != nil {
 		return err
 	}
-	if err := f.connect(f.cluster.KafkaAddrs()); err != nil {
+	if err := f.connect(f.cluster.KafkaAddrs()[:servers]); err != nil {
 		return err
 	}
 	return f.serving(ctx)
@@ -199,7 +198,7 @@ func (f brokers) start(ctx context.Context) error {
 
 func (f brokers) pids() []int {
 	var pids []int
-	for i := range servers {
+	for i := range f.cluster.Addrs() {
 		if f.cluster.Running(i) {
 			pids = append(pids, f.cluster.Pid(i))
 		}

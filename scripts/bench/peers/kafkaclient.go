@@ -43,13 +43,16 @@ func (k *kafkaClient) disconnect() {
 
 // serving waits until all servers are there, so that they can have three replicas of a topic.
 func (k *kafkaClient) serving(ctx context.Context) error {
-	return until(ctx, bootLimit, func(ctx context.Context) error {
-		m, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, k.one)
-		if err == nil && len(m.Brokers) < servers {
-			err = fmt.Errorf("%w: %d servers of %d are there", errNotYet, len(m.Brokers), servers)
-		}
-		return err
-	})
+	return until(ctx, bootLimit, func(ctx context.Context) error { return k.listed(ctx, servers) })
+}
+
+// listed returns nil if the metadata has exactly n servers.
+func (k *kafkaClient) listed(ctx context.Context, n int) error {
+	m, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, k.one)
+	if err == nil && len(m.Brokers) != n {
+		err = fmt.Errorf("%w: %d servers of %d are there", errNotYet, len(m.Brokers), n)
+	}
+	return err
 }
 
 func (k *kafkaClient) create(ctx context.Context, topic string, shards int) error {

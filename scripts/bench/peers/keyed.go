@@ -16,6 +16,8 @@ const (
 	keyedRate   = 5000 // records per second
 	// keyedBatchBytes is the batch.size of the OpenMessaging Benchmark, and defaultBatchBytes that of the client.
 	keyedBatchBytes, defaultBatchBytes = 128 * kib, 16 * kib
+	// clientDefaults, in the place of a batch.size, leaves all settings of producers and consumers at their defaults.
+	clientDefaults = 0
 	// keyedTimes is how many times the load time a timed part lasts. An untimed load time precedes it.
 	keyedTimes = 4
 	// keyedSettle is how long servers get to remove the replicas of the keyed load before the next row starts.
@@ -47,11 +49,15 @@ type keyedResult struct {
 }
 
 // latencies are in milliseconds.
-type latencies struct{ P50, P99 float64 }
+type latencies struct {
+	P50, P99, P999, Max float64
+	MaxBySecond         []int // by the second of the timed part in which a record was due
+}
 
 // keyedOutput collects a result from the lines that KeyedLoad prints.
 type keyedOutput struct {
 	cpu      func() (servers, client float64, err error)
+	began    func() // is called when the timed part begins; may be nil
 	result   keyedResult
 	verified bool // every record has arrived
 	err      error
@@ -72,6 +78,9 @@ func (o *keyedOutput) read(line string) {
 	case "FAILED":
 		err = errors.New(rest)
 	}
+	if word == "BEGIN" && o.began != nil {
+		o.began()
+	}
 	o.err = errors.Join(o.err, err)
 }
 
@@ -89,11 +98,20 @@ func (o *keyedOutput) outcome() (keyedResult, error) {
 
 // runKeyed runs KeyedLoad, whose comment explains rate and timed.
 func (r *run) runKeyed(ctx context.Context, topic string, rate, batchBytes int, timed string) (keyedResult, error) {
-	out := keyedOutput{cpu: func() (float64, float64, error) {
+	return r.followKeyed(ctx, r.newKeyedOutput(), topic, rate, batchBytes, timed)
+}
+
+func (r *run) newKeyedOutput() *keyedOutput {
+	return &keyedOutput{cpu: func() (float64, float64, error) {
 		servers, serversErr := usageOf(r.sys.pids())
 		client, clientErr := usageOf(r.cfg.tools.pids())
 		return servers.cpu, client.cpu, errors.Join(serversErr, clientErr)
 	}}
+}
+
+func (r *run) followKeyed(
+	ctx context.Context, out *keyedOutput, topic string, rate, batchBytes int, timed string,
+) (keyedResult, error) {
 	flushDisk()
 	_, err := r.cfg.tools.follow(ctx, out.read, "KeyedLoad", r.sys.(kafkaSystem).bootstrapServers(), topic,
 		fmt.Sprint(rate), fmt.Sprint(r.cfg.load.Milliseconds()), timed, fmt.Sprint(batchBytes))

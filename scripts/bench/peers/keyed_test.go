@@ -2,12 +2,13 @@ package main
 
 import (
 	"io"
+	"reflect"
 	"strings"
 	"testing"
 )
 
 const keyedResultLine = `RESULT {"seconds":2.0,"acknowledged":900,"consumed":800,"commits":30,"recordsPerBatch":1.5,` +
-	`"publish":{"p50":1,"p99":2},"endToEnd":{"p50":3,"p99":4}}`
+	`"publish":{"p50":1,"p99":2},"endToEnd":{"p50":3,"p99":4,"p999":5,"max":6,"maxBySecond":[6,4]}}`
 
 func TestKeyedOutputCountsCPUOfTimedPart(t *testing.T) {
 	var readings float64
@@ -19,9 +20,9 @@ func TestKeyedOutputCountsCPUOfTimedPart(t *testing.T) {
 		out.read(line)
 	}
 	want := keyedResult{Seconds: 2, Acknowledged: 900, Consumed: 800, Commits: 30, RecordsPerBatch: 1.5,
-		Publish: latencies{1, 2}, EndToEnd: latencies{3, 4}, serverCPU: 3, clientCPU: 1}
+		Publish: latencies{P50: 1, P99: 2}, EndToEnd: latencies{3, 4, 5, 6, []int{6, 4}}, serverCPU: 3, clientCPU: 1}
 	got, err := out.outcome()
-	if err != nil || got != want || got.records() != 800 {
+	if err != nil || !reflect.DeepEqual(got, want) || got.records() != 800 {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
 }

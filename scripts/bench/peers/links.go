@@ -24,18 +24,19 @@ const (
 type links struct {
 	ctx     context.Context
 	oneWay  atomic.Int64 // a time.Duration
+	slow    atomic.Pointer[slowServer]
 	running sync.WaitGroup
 }
 
-// to returns the address of a new proxy for a server.
-func (l *links) to(server string) (string, error) {
+// to returns the address of a new proxy for server i.
+func (l *links) to(i int, server string) (string, error) {
 	return l.listen(func(front net.Conn) {
 		back, err := net.Dial("tcp", server)
 		if err != nil {
 			return
 		}
-		l.running.Go(func() { l.forward(back, front) })
-		l.forward(front, back)
+		l.running.Go(func() { l.forward(back, front, l.delayOf(i, front)) })
+		l.forward(front, back, l.delayOf(i, front))
 	})
 }
 
@@ -62,12 +63,13 @@ func (l *links) listen(serve func(net.Conn)) (string, error) {
 }
 
 // forward copies one direction. Later bytes do not wait for the delay of earlier ones.
-func (l *links) forward(to, from net.Conn) {
+func (l *links) forward(to, from net.Conn, delay func() time.Duration) {
 	type packet struct {
 		data []byte
 		due  time.Time
 	}
 	packets := make(chan packet, 256)
+	var queued atomic.Int64
 	l.running.Go(func() {
 		defer close(packets)
 		buffer := make([]byte, 64*kib)
@@ -76,7 +78,13 @@ func (l *links) forward(to, from net.Conn) {
 			if err != nil {
 				return
 			}
-			packets <- packet{slices.Clone(buffer[:n]), time.Now().Add(time.Duration(l.oneWay.Load()))}
+			d := delay()
+			if d == 0 && queued.Load() == 0 {
+				_, _ = to.Write(buffer[:n])
+				continue
+			}
+			queued.Add(1)
+			packets <- packet{slices.Clone(buffer[:n]), time.Now().Add(d)}
 		}
 	})
 	defer to.Close()
@@ -85,6 +93,18 @@ func (l *links) forward(to, from net.Conn) {
 			_ = syscall.Nanosleep(new(syscall.NsecToTimespec(int64(time.Until(p.due)))), nil)
 		}
 		_, _ = to.Write(p.data) // the other direction notices a closed connection
+		queued.Add(-1)
+	}
+}
+
+// useLinks puts links between the servers of the clusters that are made until end is called.
+func (c *config) useLinks(ctx context.Context) (end func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	c.setup.links = &links{ctx: ctx}
+	return func() {
+		cancel()
+		c.setup.links.running.Wait()
+		c.setup.links = nil
 	}
 }
 
@@ -92,13 +112,7 @@ func (l *links) forward(to, from net.Conn) {
 // proxies cost, and gives Kafka's compilers more requests.
 func (c *config) atDistance(ctx context.Context, results *report) error {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(16)) // each sleeping proxy occupies one
-	ctx, cancel := context.WithCancel(ctx)
-	c.links = &links{ctx: ctx}
-	defer func() {
-		cancel()
-		c.links.running.Wait()
-		c.links = nil
-	}()
+	defer c.useLinks(ctx)()
 	distant := trial{name: distantLabel, earlier: true, floor: delayed((*run).distantFloor),
 		measure: delayed(func(r *run, ctx context.Context) error { return r.publishSingly(ctx, distantLabel) })}
 	near := singleTrial()
@@ -108,8 +122,8 @@ func (c *config) atDistance(ctx context.Context, results *report) error {
 
 func delayed(s step) step {
 	return func(r *run, ctx context.Context) error {
-		r.cfg.links.oneWay.Store(int64(roundTrip / 2))
-		defer r.cfg.links.oneWay.Store(0)
+		r.cfg.setup.links.oneWay.Store(int64(roundTrip / 2))
+		defer r.cfg.setup.links.oneWay.Store(0)
 		return s(r, ctx)
 	}
 }
@@ -121,11 +135,11 @@ func (r *run) distantFloor(context.Context) error {
 		return err
 	}
 	defer file.Close()
-	server, err := r.cfg.links.listen(func(conn net.Conn) { _, _ = io.Copy(syncingEcho{file, conn}, conn) })
+	server, err := r.cfg.setup.links.listen(func(conn net.Conn) { _, _ = io.Copy(syncingEcho{file, conn}, conn) })
 	if err != nil {
 		return err
 	}
-	link, err := r.cfg.links.to(server)
+	link, err := r.cfg.setup.links.to(0, server)
 	if err != nil {
 		return err
 	}

@@ -50,8 +50,8 @@ type config struct {
 
 	dir    string // for temporary files
 	tools  toolHost
-	links  *links // between the servers of the current part; nil: they connect directly
-	topics int    // how many names newName has returned
+	setup  setup // of the clusters of the current part
+	topics int   // how many names newName has returned
 }
 
 const (
@@ -62,6 +62,7 @@ const (
 )
 
 func main() {
+	execIfGated()
 	c := config{tableSegment: tableSegment}
 	flag.StringVar(&c.binary, "flotilla", "../../../bin/flotilla", "the flotilla binary")
 	flag.StringVar(&c.before, "before", "",
@@ -187,7 +188,7 @@ func (c *config) comparisons() []*comparison {
 			make: jet("always", false)},
 	}}, {title: "Kafka's clients", needs: c.fetchKafka, candidates: []candidate{
 		{name: "Flotilla, Kafka's clients", durability: onQuorum, kafka: true, make: func(string, io.Writer) (system, error) {
-			return newFlotillaByKafka(c.binary, flags, nil, nil, false)
+			return newFlotillaByKafka(c.binary, flags, setup{}, false)
 		}},
 		{name: "Kafka", durability: "not synced before the acknowledgement (default)", kafka: true, make: kafka(false)},
 		{name: "Kafka, synced", durability: "fsync on all replicas that are in sync before the acknowledgement " +
@@ -222,14 +223,17 @@ func (c *config) comparisons() []*comparison {
 	var kept []*comparison
 	for _, t := range all {
 		t.results = newLiveReport()
-		t.candidates = slices.DeleteFunc(t.candidates, func(k candidate) bool {
-			return !k.named(c.only) || c.without != "" && k.named(c.without)
-		})
+		t.candidates = slices.DeleteFunc(t.candidates, c.omits)
 		if len(t.candidates) > 0 {
 			kept = append(kept, t)
 		}
 	}
 	return kept
+}
+
+// omits says whether -only or -without leaves a candidate out.
+func (c *config) omits(k candidate) bool {
+	return !k.named(c.only) || c.without != "" && k.named(c.without)
 }
 
 // named says whether a candidate's name contains a text, in whatever case.

@@ -11,8 +11,8 @@ import (
 // processes are the servers of a system that procs does not know.
 type processes struct {
 	log   io.Writer
-	cmds  [servers]*exec.Cmd
-	ended [servers]chan struct{}
+	cmds  [servers + 1]*exec.Cmd
+	ended [servers + 1]chan struct{}
 	ports ports.Lease
 }
 

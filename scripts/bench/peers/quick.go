@@ -18,7 +18,7 @@ const (
 	kafkaName = "Kafka"
 	// quickParts is what runs by default. A warm Kafka leaves no time for otherParts.
 	quickParts = "kafka"
-	otherParts = "queues,trickle,compaction,growth,tls,distance,builds"
+	otherParts = "queues,trickle,compaction,growth,tls,distance,tail,builds"
 )
 
 type part struct {
@@ -45,6 +45,7 @@ func (c *config) allParts() map[string]part {
 		"kafka":      {"Flotilla (synced) and Kafka (not synced)", all, c.besideKafka},
 		"tls":        {"With TLS for clients and replication", all, c.encrypted},
 		"distance":   {"With proxies between the servers", all, c.atDistance},
+		"tail":       {"From end to end, while the cluster is disturbed", all[:len(all)-1], c.tail},
 		"queues":     {"Queues", builds, c.queuesInBatches},
 		"trickle":    {"300 partitions", own, alone(1, trickleTrial())},
 		"compaction": {"Compaction (its floor is cleanup.policy=delete)", own[:1], alone(1, c.compactionTrial())},
@@ -87,8 +88,27 @@ func (c *config) runParts(ctx context.Context) error {
 
 func (c *config) ourCandidate(name, binary string, certs *certificates) candidate {
 	return candidate{name: name, kafka: true, make: func(string, io.Writer) (system, error) {
-		return newFlotillaByKafka(binary, strings.Fields(c.brokerFlags), certs, c.links, c.pgo+c.profiles != "")
+		return newFlotillaByKafka(binary, strings.Fields(c.brokerFlags), c.setupWith(certs), c.pgo+c.profiles != "")
 	}}
+}
+
+func (c *config) kafkaCandidate(certs *certificates) candidate {
+	return candidate{name: kafkaName, kafka: true, make: func(dir string, log io.Writer) (system, error) {
+		return newApache(c.kafka, dir, apacheOptions{setup: c.setupWith(certs)}, log)
+	}}
+}
+
+func (c *config) setupWith(certs *certificates) setup {
+	s := c.setup
+	s.certs = certs
+	return s
+}
+
+func (c *config) prepareTools(ctx context.Context) error {
+	if err := c.fetchKafka(ctx); err != nil {
+		return err
+	}
+	return c.tools.compile()
 }
 
 // withBooted gives f a running system.
@@ -164,16 +184,11 @@ func (c *config) encrypted(ctx context.Context, results *report) error {
 
 // warmAndMeasure runs trials on our builds and, unless -without names it, on Kafka. All clusters stay up meanwhile.
 func (c *config) warmAndMeasure(ctx context.Context, results *report, certs *certificates, trials []trial) error {
-	if err := c.fetchKafka(ctx); err != nil {
-		return err
-	}
-	if err := c.tools.compile(); err != nil {
+	if err := c.prepareTools(ctx); err != nil {
 		return err
 	}
 	all := c.ourBuilds(certs)
-	kafka := candidate{name: kafkaName, kafka: true, make: func(dir string, log io.Writer) (system, error) {
-		return newApache(c.kafka, dir, apacheOptions{certs: certs, links: c.links}, log)
-	}}
+	kafka := c.kafkaCandidate(certs)
 	if c.without != "" && kafka.named(c.without) {
 		return c.withAll(ctx, all, results, func(runs []*run) error {
 			c.warmClient(ctx, runs[0], trials)

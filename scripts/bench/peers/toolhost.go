@@ -20,7 +20,8 @@ var javaSources embed.FS
 // failure.
 type toolHost struct {
 	jars, dir string
-	classes   string // the directory of the compiled javaSources
+	classes   string   // the directory of the compiled javaSources
+	options   []string // further ones for the JVM
 	cmd       *exec.Cmd
 	in        io.Writer
 	out       *bufio.Scanner
@@ -55,6 +56,7 @@ func (h *toolHost) start() error {
 	}
 	// Consumers with a backlog hold up to 50 MB from each server.
 	options := []string{"-Xms1G", "-Xmx2G", "-XX:+ExitOnOutOfMemoryError", "-Duser.language=en", "-Duser.country=US"}
+	options = append(options, h.options...)
 	argv := java(h.classes+string(os.PathListSeparator)+jarsIn(h.jars), options, "Tools")
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -102,6 +104,12 @@ func (h *toolHost) follow(ctx context.Context, read func(line string), argv ...s
 	}
 	h.stop()
 	return "", fmt.Errorf("%s did not finish: %s", argv[0], strings.Join(lines, "\n"))
+}
+
+// useOptions makes the next tool run in a new JVM with these options.
+func (h *toolHost) useOptions(options ...string) {
+	h.stop()
+	h.options = options
 }
 
 func (h *toolHost) pids() []int {

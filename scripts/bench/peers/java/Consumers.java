@@ -20,22 +20,27 @@ class Consumers implements AutoCloseable {
     private static final int COUNT = 4;
 
     private final Tally tally;
+    private final boolean defaults; // the clients have their default settings, and so commit by themselves
     private final Map<TopicPartition, Position> positions = new ConcurrentHashMap<>();
     private final List<Member> members = new ArrayList<>();
     private final List<Thread> threads = new ArrayList<>();
     private long backlog; // records
     private volatile boolean paused, closed;
 
-    Consumers(Tally tally) {
+    Consumers(Tally tally, boolean defaults) {
         this.tally = tally;
+        this.defaults = defaults;
     }
 
     /** Joins a new group at the end of the topic. With fromBeginning, the group reads nothing until resume. */
     void start(String servers, String topic, boolean fromBeginning) {
-        // Members learn of a rebalance from a heartbeat, so the default interval would delay each load by 3 s.
-        Map<String, Object> config = Map.of("bootstrap.servers", servers, "group.id", UUID.randomUUID().toString(),
-                "enable.auto.commit", false, "auto.offset.reset", "none", "max.partition.fetch.bytes", 10 << 20,
-                "heartbeat.interval.ms", 500);
+        var config = new HashMap<String, Object>(
+                Map.of("bootstrap.servers", servers, "group.id", UUID.randomUUID().toString()));
+        if (!defaults) {
+            // Members learn of a rebalance from a heartbeat, so the default interval would delay each load by 3 s.
+            config.putAll(Map.of("enable.auto.commit", false, "auto.offset.reset", "none",
+                    "max.partition.fetch.bytes", 10 << 20, "heartbeat.interval.ms", 500));
+        }
         try (var client = connect(config)) {
             var all = client.partitionsFor(topic).stream().map(p -> new TopicPartition(topic, p.partition())).toList();
             client.endOffsets(all).forEach((p, end) -> positions.put(p, new Position(fromBeginning ? 0 : end, end)));
@@ -139,7 +144,7 @@ class Consumers implements AutoCloseable {
                 records.records(partition).forEach(position::accept);
                 offsets.put(partition, new OffsetAndMetadata(position.next));
             }
-            if (!offsets.isEmpty()) {
+            if (!defaults && !offsets.isEmpty()) {
                 long sent = tally.now();
                 client.commitAsync(offsets, (committed, e) -> {
                     if (e == null) {

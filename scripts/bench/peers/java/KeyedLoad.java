@@ -6,7 +6,8 @@ import java.util.function.BooleanSupplier;
  * Runs the keyed load on an existing topic. The arguments are the servers, the topic, the records per second (0: full
  * speed), the milliseconds before the timed part, those of the timed part, and batch.size. If the timed part is
  * "backlog", the consumers start with it, at the beginning of the topic, and it lasts until they have read what the
- * topic held at first.
+ * topic held at first. If it is "input", it lasts until a line arrives on standard input. With a batch.size of 0,
+ * producers and consumers have their default settings.
  *
  * <p>The program prints BEGIN and FINISH around the timed part. Once every record has arrived it prints RESULT and a
  * JSON object. After a failure it prints FAILED and the reason, and returns, so that the JVM stays warm.
@@ -23,19 +24,17 @@ public class KeyedLoad {
     }
 
     public static void main(String[] args) {
-        boolean backlog = args[4].equals("backlog");
-        long timedMs = backlog ? 0 : Long.parseLong(args[4]);
         try {
             var load = new KeyedLoad(Integer.parseInt(args[5]));
-            load.run(args[0], args[1], Integer.parseInt(args[2]), Long.parseLong(args[3]), timedMs, backlog);
+            load.run(args[0], args[1], Integer.parseInt(args[2]), Long.parseLong(args[3]), args[4]);
         } catch (Exception e) {
             System.out.println("FAILED " + e + (e.getCause() == null ? "" : ": " + e.getCause()));
         }
     }
 
-    private void run(String servers, String topic, int rate, long leadInMs, long timedMs, boolean backlog)
-            throws Exception {
-        try (var consumers = new Consumers(tally); var producers = new Producers(tally, topic)) {
+    private void run(String servers, String topic, int rate, long leadInMs, String timed) throws Exception {
+        boolean backlog = timed.equals("backlog");
+        try (var consumers = new Consumers(tally, batchBytes == 0); var producers = new Producers(tally, topic)) {
             consumers.start(servers, topic, backlog);
             producers.connect(servers, batchBytes);
             await("the group to form", consumers::balanced);
@@ -46,8 +45,11 @@ public class KeyedLoad {
             tally.begin();
             System.out.println("BEGIN");
             consumers.resume();
-            Thread.sleep(timedMs);
-            await("the backlog to drain", consumers::drained);
+            switch (timed) {
+                case "backlog" -> await("the backlog to drain", consumers::drained);
+                case "input" -> Tools.INPUT.readLine();
+                default -> Thread.sleep(Long.parseLong(timed));
+            }
             double seconds = tally.finish();
             acknowledged = tally.acknowledged.get() - acknowledged;
             consumed = tally.consumed() - consumed;

@@ -32,8 +32,8 @@ class Producers implements AutoCloseable {
     }
 
     void connect(String servers, int batchBytes) {
-        Map<String, Object> config = Map.of("bootstrap.servers", servers, "acks", "all", "linger.ms", 5,
-                "batch.size", batchBytes);
+        Map<String, Object> config = batchBytes == 0 ? Map.of("bootstrap.servers", servers)
+                : Map.of("bootstrap.servers", servers, "acks", "all", "linger.ms", 5, "batch.size", batchBytes);
         for (int i = 0; i < COUNT; i++) {
             senders.add(new Sender(i, config));
         }

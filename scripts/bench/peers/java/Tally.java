@@ -1,3 +1,4 @@
+import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.LongStream;
@@ -66,10 +67,13 @@ class Tally {
     /** The latencies of the records that were due in the timed part, however late they completed. */
     class Latencies {
         private final LongStream.Builder nanos = LongStream.builder();
+        private final TreeMap<Long, Long> maxMsBySecond = new TreeMap<>();
 
         synchronized void add(long due) {
             if (due >= timedFrom && due < timedTo) {
-                nanos.add(now() - due);
+                long took = now() - due;
+                nanos.add(took);
+                maxMsBySecond.merge((due - timedFrom) / 1_000_000_000, took / 1_000_000, Math::max);
             }
         }
 
@@ -81,14 +85,16 @@ class Tally {
             }
         }
 
-        /** Returns p50 and p99 in milliseconds. It can be called once. */
+        /** Returns percentiles and maxima in milliseconds. It can be called once. */
         synchronized String json() {
             long[] sorted = nanos.build().sorted().toArray();
             int last = sorted.length - 1;
             if (last < 0) {
                 return "{}";
             }
-            return String.format("{\"p50\":%f,\"p99\":%f}", sorted[last / 2] / 1e6, sorted[(int) (last * 0.99)] / 1e6);
+            return String.format("{\"p50\":%f,\"p99\":%f,\"p999\":%f,\"max\":%f,\"maxBySecond\":%s}",
+                    sorted[last / 2] / 1e6, sorted[(int) (last * 0.99)] / 1e6, sorted[(int) (last * 0.999)] / 1e6,
+                    sorted[last] / 1e6, maxMsBySecond.values());
         }
     }
 }

@@ -4,9 +4,10 @@ import java.util.Arrays;
 
 /** Runs tools in one JVM, so that the client stays warm. An input line is a class and its arguments. */
 public class Tools {
+    static final BufferedReader INPUT = new BufferedReader(new InputStreamReader(System.in));
+
     public static void main(String[] unused) throws Exception {
-        var in = new BufferedReader(new InputStreamReader(System.in));
-        for (String line; (line = in.readLine()) != null; ) {
+        for (String line; (line = INPUT.readLine()) != null; ) {
             String[] words = line.split("\t");
             Object args = Arrays.copyOfRange(words, 1, words.length);
             try {

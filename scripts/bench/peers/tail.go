@@ -1,0 +1,128 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// The part "tail" measures the keyed load with the clients' default settings while a cluster is disturbed. Each system
+// has the machine to itself, and one cluster for all rows. tailrows.go has the disturbances.
+
+const (
+	tailRate = 500 // records per second
+	// The warm-up lasts so long for Kafka, and for the clients alone, unless -warm is less.
+	tailWarmKafka, tailWarmClients = 100 * time.Second, 10 * time.Second
+)
+
+func (c *config) tail(ctx context.Context, results *report) error {
+	trials := selectedTrials(tailTrials(), c.rows)
+	if len(trials) == 0 {
+		return fmt.Errorf("no row's name contains %q", c.rows)
+	}
+	if err := c.prepareTools(ctx); err != nil {
+		return err
+	}
+	selects := func(name string) bool {
+		return slices.ContainsFunc(trials, func(t trial) bool { return t.name == name })
+	}
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(16)) // each gate and each sleeping proxy occupies one
+	// The clients' optimising compiler would occupy a core whenever a fault leads them into new code.
+	c.tools.useOptions("-XX:TieredStopAtLevel=1")
+	defer c.tools.useOptions()
+	c.setup.operated = true
+	defer func() { c.setup = setup{} }()
+	if selects(slowLinkLabel) {
+		defer c.useLinks(ctx)()
+	}
+	if selects(stallsLabel) {
+		for range servers {
+			gate, err := newSyncGate(c.dir)
+			if err != nil {
+				return err
+			}
+			defer gate.close()
+			c.setup.gates = append(c.setup.gates, gate)
+		}
+	}
+	var errs []error
+	for _, k := range append([]candidate{c.kafkaCandidate(nil)}, c.ourBuilds(nil)...) {
+		if !c.omits(k) {
+			errs = append(errs, c.withBooted(ctx, k, results, func(r *run) error {
+				return errors.Join(r.warmForTail(ctx), c.rounds(ctx, 1, trials, r))
+			}))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// warmForTail runs the load at a higher rate, so that the JVMs compile its code.
+func (r *run) warmForTail(ctx context.Context) error {
+	warm := tailWarmClients
+	if r.name == kafkaName {
+		warm = tailWarmKafka
+	}
+	warm = min(warm, r.cfg.warm)
+	if warm == 0 {
+		return nil
+	}
+	return r.withKeyedTopic(ctx, func(topic string) error {
+		_, err := r.runKeyed(ctx, topic, 4*tailRate, clientDefaults, fmt.Sprint(warm.Milliseconds()))
+		return err
+	})
+}
+
+// tailRow is one row on one system.
+type tailRow struct {
+	*run
+	cluster      operated
+	label, topic string
+}
+
+func tailTrial(label string, measure func(*tailRow, context.Context) error) trial {
+	return trial{name: label, extra: 3 * time.Minute, earlier: true, measure: func(r *run, ctx context.Context) error {
+		return r.withKeyedTopic(ctx, func(topic string) error {
+			return measure(&tailRow{r, r.sys.(operated), label, topic}, ctx)
+		})
+	}}
+}
+
+// during reports the latencies of the records that are due while disturb runs.
+func (t *tailRow) during(ctx context.Context, disturb func() error) error {
+	var disturbing errgroup.Group
+	var compiling float64
+	out := t.newKeyedOutput()
+	out.began = func() {
+		input := t.cfg.tools.in
+		disturbing.Go(func() error {
+			defer fmt.Fprintln(input) // ends the timed part
+			before := compilerCPU(t.sys.pids())
+			err := disturb()
+			compiling = compilerCPU(t.sys.pids()) - before
+			return err
+		})
+	}
+	pids := t.sys.pids()
+	k, err := t.followKeyed(ctx, out, t.topic, tailRate, clientDefaults, "input")
+	if err := errors.Join(err, disturbing.Wait()); err != nil {
+		return err
+	}
+	progress("%s: %s: longest publish in each second, in ms: %v", t.name, t.label, k.Publish.MaxBySecond)
+	progress("%s: %s: longest wait in each second, in ms: %v", t.name, t.label, k.EndToEnd.MaxBySecond)
+	t.report.add(t.name, t.label+", p50", "ms", fewer, k.EndToEnd.P50)
+	t.report.add(t.name, t.label+", p99", "ms", fewer, k.EndToEnd.P99)
+	t.report.add(t.name, t.label+", p99.9", "ms", fewer, k.EndToEnd.P999)
+	t.report.add(t.name, t.label+", longest", "ms", fewer, k.EndToEnd.Max)
+	t.report.add(t.name, t.label+": timed for", "s", neither, k.Seconds)
+	t.report.add(t.name, t.label+": CPU of the client", "cores", neither, k.clientCPU/k.Seconds)
+	if slices.Equal(pids, t.sys.pids()) { // the CPU time of a process is lost when it ends
+		t.report.add(t.name, t.label+": CPU of servers", "cores", neither, k.serverCPU/k.Seconds)
+		t.report.add(t.name, t.label+": of that, JIT compilers", "cores", neither, max(compiling, 0)/k.Seconds)
+	}
+	return nil
+}
