@@ -163,7 +163,9 @@ func testWrongClock(t replayTest) {
 	const warning = "clock/1: the seek by time stops at offset 1, whose timestamp 2199-01-01T00:00:00.000Z is in the future"
 	t.says(t.prints("group reset-offsets late --topics clock --to time:2003-01-01", "1 - 1 2199-01-01T00:00:00.000Z"),
 		warning)
-	t.says(t.consumes("clock --from time:2003-01-01 --until time:2004-01-01", "3 3"), warning)
+	t.consumes("clock --from time:2003-01-01 --until time:2004-01-01", "3 3")
+	t.years("rewound", 2001, 2002, 2003, 2002, 2001)
+	t.consumes("rewound -p 0 --from time:2002-01-01 --until time:2002-01-01T00:00:01", "1 3")
 }
 
 func testPartlyRead(t replayTest) {

@@ -36,8 +36,7 @@ type ConsumeOptions struct {
 	decodeSet bool
 	Start     StartAt
 	UntilEnd  bool
-	stop      StartAt        // the offset or time of --until, which implies UntilEnd
-	unordered map[int32]bool // partitions that are read past stop: see checkTimes
+	stop      StartAt // the offset or time of --until, which implies UntilEnd
 }
 
 const consumeLong = `Consume all partitions of a topic, the partitions in --partitions, or those assigned to this member
@@ -49,8 +48,9 @@ partitions without a committed offset. Partitions added later are always read fr
 records, or never (Ctrl-C then exits normally). While records cannot be read, the command retries,
 and prints the reason to standard error every 10 s.
 
-With an offset or a time, --until stops before the first record at or after it, and at the latest at
-the end offsets. A position such as 2@5 selects partition 2. A time without a zone is UTC.
+--until excludes its offset or time, and stops at the end offsets at the latest. With a time, it reads
+up to them and selects records by timestamp, but a group stops at the first record that is not earlier.
+A position such as 2@5 selects partition 2. A time without a zone is UTC.
 
 ` + filterHelp + `
 
@@ -188,9 +188,7 @@ func runConsume(ctx context.Context, a *cli.App, topic string, o ConsumeOptions)
 		if err != nil {
 			return err
 		}
-		if err := o.checkTimes(ctx, a, c, topic, n); err != nil {
-			return err
-		}
+		o.checkTimes(ctx, a, c, topic, n)
 		source, err := OpenSource(ctx, c, topic, n, o)
 		if err != nil {
 			return err

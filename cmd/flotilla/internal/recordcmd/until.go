@@ -6,7 +6,6 @@ import (
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
-	"github.com/flotilla-log/flotilla/proto/replay"
 )
 
 // parseRange reads --from and --until, and returns the N of count:N or 0.
@@ -59,78 +58,56 @@ func (o *ConsumeOptions) findEnds(
 		return nil, nil
 	}
 	ends, err := o.offsetsAt(ctx, c, tps, client.Latest())
-	if err != nil || o.stop.Kind == 0 {
+	if err != nil || o.stop.Kind == 0 || o.selectsByTime() {
 		return ends, err
 	}
 	stops, err := o.offsetsAt(ctx, c, tps, o.stop.Position())
 	for tp, stop := range stops {
-		if stop < 0 || o.unordered[tp.Partition] {
-			continue
+		if stop >= 0 {
+			ends[tp] = min(ends[tp], stop)
 		}
-		if o.Start.Kind == startOffset {
-			stop = max(stop, o.Start.value) // the range is empty, but its start is not past the partition's end
-		}
-		ends[tp] = min(ends[tp], stop)
 	}
 	return ends, err
 }
 
-func (o *ConsumeOptions) landingsAt(
-	ctx context.Context, c *client.Client, tps []client.TopicPartition, at StartAt,
-) ([]replay.Landing, error) {
-	if at.Kind != startTime {
-		return nil, nil
+// selectsByTime reports whether consume reads to the end, and prints the records within a range of time. Timestamps
+// need not be in order, so an earlier stop could lose some. A group does stop, because it commits what it reads.
+func (o *ConsumeOptions) selectsByTime() bool { return o.stop.Kind == startTime && o.Group == "" }
+
+// timeCheckTimeout bounds checkTimes, so that an unavailable partition does not hold up the others.
+const timeCheckTimeout = 3 * time.Second
+
+// checkTimes warns where a record with a wrong timestamp captures --from, or the --until of a group. It ignores errors,
+// which the consumer reports.
+func (o *ConsumeOptions) checkTimes(ctx context.Context, a *cli.App, c *client.Client, topic string, n int32) {
+	at, consequence := o.Start, "they are printed too"
+	if o.Group != "" {
+		at, consequence = o.stop, "the group stops there"
 	}
+	if at.Kind != startTime || o.selectsByTime() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeCheckTimeout)
+	defer cancel()
+	tps, _ := ChoosePartitions(topic, n, o.partitions)
 	offsets, err := o.offsetsAt(ctx, c, tps, at.Position())
 	if err != nil {
-		return nil, err
+		return
 	}
-	return Landings(ctx, c.Admin(), tps, offsets, at.Time())
+	landings, _ := Landings(ctx, c.Admin(), tps, offsets, at.Time())
+	for i, l := range landings {
+		WarnAboutLanding(a, tps[i], l, consequence)
+	}
 }
 
-// startCheckTimeout bounds the check of --from, so that an unavailable partition does not hold up the others.
-const startCheckTimeout = 3 * time.Second
-
-// checkTimes warns where a record with a wrong timestamp captures --from or --until. To stop at such a record would
-// lose the rest of the range, so o.unordered notes its partition. A group does stop, because it commits what it reads.
-func (o *ConsumeOptions) checkTimes(ctx context.Context, a *cli.App, c *client.Client, topic string, n int32) error {
-	tps, err := ChoosePartitions(topic, n, o.partitions)
-	if err != nil {
-		return err
-	}
-	stops, err := o.landingsAt(ctx, c, tps, o.stop)
-	if err != nil {
-		return err
-	}
-	o.unordered = map[int32]bool{}
-	for i, l := range stops {
-		if o.Group != "" {
-			WarnAboutLanding(a, tps[i], l, "the group stops there")
-		} else if l.Warning != "" {
-			o.unordered[tps[i].Partition] = true
-			WarnAboutLanding(a, tps[i], l, "the partition is read to its end, and its records are selected by timestamp")
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, startCheckTimeout)
-	defer cancel()
-	starts, _ := o.landingsAt(ctx, c, tps, o.Start) // the consumer reports what cannot be read
-	for i, l := range starts {
-		if !o.unordered[tps[i].Partition] {
-			WarnAboutLanding(a, tps[i], l, "they are printed too")
-		}
-	}
-	return nil
-}
-
-// selectByTime makes out skip the records of unordered partitions that are outside the range.
+// selectByTime makes out skip the records that are outside the range of time.
 func (o *ConsumeOptions) selectByTime(out *RecordWriter) {
-	if len(o.unordered) == 0 {
+	if !o.selectsByTime() {
 		return
 	}
 	filter := out.matches
 	out.matches = func(r *client.Record) (bool, error) {
-		outside := r.Timestamp.Before(o.Start.Time()) || !r.Timestamp.Before(o.stop.Time())
-		if outside && o.unordered[r.Partition] {
+		if r.Timestamp.Before(o.Start.Time()) || !r.Timestamp.Before(o.stop.Time()) {
 			return false, nil
 		}
 		if filter == nil {
