@@ -80,6 +80,8 @@ func (n Notation) Value(cell string, literal bool, f Field) ([]byte, error) {
 	case isNull && (f.Shape.Null || f.Schemaless):
 		return []byte("null"), nil
 	case isNull:
+		n.Warnings.Printf("column %.60q: the field cannot be null, so %.60q gives it its default, if it has one", f.Name,
+			word)
 		return nil, nil
 	case cell == "" && f.Shape.EmptyText && (n.Escaped || len(n.Nulls) > 0): // null is written in another way
 		return Quote(cell), nil

@@ -97,6 +97,22 @@ func TestDataIsNotSuggestedAsTheHeader(t *testing.T) {
 	}
 }
 
+func TestValueMayEqualItsColumnName(t *testing.T) {
+	rows, err := readAll("1,ERROR\n2,none\n", Options{Columns: []string{"id", "error"}})
+	if err != nil || fmt.Sprint(rows) != "[[id error] [1 ERROR] [2 none]]" {
+		t.Errorf("%q, %v", rows, err)
+	}
+}
+
+func TestNullThatBecomesADefaultWarns(t *testing.T) {
+	var warnings strings.Builder
+	n := Notation{Warnings: &Warnings{To: &warnings}}
+	value, err := n.Value("NA", false, Field{Name: "a", Shape: typed.Shape{Integer: true}})
+	if value != nil || err != nil || !strings.Contains(warnings.String(), "default") {
+		t.Errorf("%s, %v, %q", value, err, warnings.String())
+	}
+}
+
 func TestCells(t *testing.T) {
 	const invalid = "invalid"
 	for shape, cells := range map[typed.Shape]map[string]string{

@@ -32,7 +32,7 @@ func (r *Reader) readHeader(o Options) error {
 		return err
 	}
 	first, line := r.feed.ahead[0], r.feed.number+1
-	if err := checkFirstLine(first); err != nil {
+	if err := r.checkFirstLine(first); err != nil {
 		return fmt.Errorf("line %d: %w", line, err)
 	}
 	sample := r.readSample()
@@ -64,12 +64,16 @@ func (r *Reader) readHeader(o Options) error {
 	return nil
 }
 
-// resembles reports whether the cells have at least half of the names.
+// resembles reports whether the cells have at least half of the names, and no number or date in place of another.
 func resembles(cells, names []string) bool {
 	same := 0
 	for i, cell := range cells[:min(len(cells), len(names))] {
-		if names[i] != "" && strings.EqualFold(nameIn(cell), names[i]) {
+		switch {
+		case names[i] == "":
+		case strings.EqualFold(nameIn(cell), names[i]):
 			same++
+		case numberOrDate.MatchString(cell):
+			return false
 		}
 	}
 	return 2*same >= countFilled(names)
@@ -113,11 +117,12 @@ func (r *Reader) skipToHeader(headerLine int) error {
 
 func isEmptyRow(line []byte) bool { return isBlank(bytes.Trim(line, delimiters+` "`)) }
 
-func checkFirstLine(line []byte) error {
+func (r *Reader) checkFirstLine(line []byte) error {
+	mayHaveCR := r.renamed && r.quoting == QuotingBackslash
 	switch err := CheckText(line); {
 	case err != nil:
 		return err
-	case bytes.Contains(bytes.TrimRight(line, "\r"), []byte("\r")):
+	case !mayHaveCR && bytes.Contains(bytes.TrimRight(line, "\r"), []byte("\r")):
 		return errors.New(`the lines end in a carriage return (CR) only: convert them with tr '\r' '\n'`)
 	case jsonStart.Match(line):
 		return errors.New("this is JSON, not CSV: omit --csv")

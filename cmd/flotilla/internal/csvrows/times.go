@@ -34,6 +34,7 @@ var (
 	compactFormats = sync.OnceValue(func() []TimeFormat {
 		return mustParseFormats("%Y%m%d", "%Y%m%d%H%M", "%Y%m%d%H%M%S")
 	})
+	yearLastFormats = sync.OnceValue(func() []TimeFormat { return mustParseFormats("%d%m%Y%H%M%S", "%m%d%Y%H%M%S") })
 	// doubtfulFormats are only suggested, because they lack the century or look like counts.
 	doubtfulFormats = sync.OnceValue(func() []TimeFormat {
 		return mustParseFormats("%m/%d/%y", "%d/%m/%y", "%d.%m.%y", "%d-%b-%y", "%Y", "%Y-%m", "%Y%m", "%Y%m%d%H",
@@ -43,6 +44,9 @@ var (
 
 // compactStart matches digits that begin with a likely year.
 var compactStart = regexp.MustCompile(`^(19|20|21)\d{2,}$`)
+
+// compactYearLast matches a day and a month in either order, a likely year, and a time of day.
+var compactYearLast = regexp.MustCompile(`^[0-3]\d[0-3]\d(19|20)\d{8}$`)
 
 // serialText matches the number that a spreadsheet stores for a date from 1927 on.
 var serialText = regexp.MustCompile(`^[1-9]\d{4}([.,]\d+)?$`)
@@ -139,6 +143,10 @@ func (n Notation) readTime(word string, f Field) (writtenTime, error) {
 			return t, nil
 		}
 	}
+	hasForm := func(format TimeFormat) bool { return format.pattern != nil && format.pattern.MatchString(word) }
+	if i := slices.IndexFunc(given, hasForm); i >= 0 && countText.MatchString(word) { // as in 202602301504
+		return writtenTime{}, fmt.Errorf("%.60q is not a valid time in the format %s", word, given[i].text)
+	}
 	var readings []writtenTime
 	for _, format := range likelyFormats(word, f.Time.Unit) {
 		if t, ok := format.parse(word); ok {
@@ -161,6 +169,9 @@ func likelyFormats(word string, unit time.Duration) (formats []TimeFormat) {
 	}
 	if compactStart.MatchString(word) {
 		formats = slices.Clone(compactFormats())
+	}
+	if compactYearLast.MatchString(word) {
+		formats = append(formats, yearLastFormats()...)
 	}
 	if unit == 0 || word[0] == '-' {
 		return formats
@@ -197,6 +208,9 @@ func (n Notation) unreadable(word string, f Field) error {
 		formats = nil
 		if compactStart.MatchString(word) {
 			formats = slices.Concat(compactFormats(), doubtfulFormats())
+		}
+		if compactYearLast.MatchString(word) {
+			formats = append(formats, yearLastFormats()...)
 		}
 		formats = append(formats, countFormat(likelyUnit(word)), countFormat(cmp.Or(f.Time.Unit, likelyUnit(word))))
 	}

@@ -31,7 +31,11 @@ func TestTimes(t *testing.T) {
 			"1969-12-31 23:59:59.9999": `"1969-12-31T23:59:59.999Z"`, "1900-01-01 00:19:32+00:19:32": `T00:00:00Z"`,
 			"202601311504": "ambiguous", "20260231150405": "ambiguous", "1/2/2026": "ambiguous", "46053": "spreadsheet",
 			"2026-02-30": "known form", "0000-00-00": "known form", "2026-01-31 24:00": "known form",
-			"2026-01-31 15:04 CST": "known form",
+			"2026-01-31 15:04 CST": "known form", "31012026150405": "%d%m%Y%H%M%S", "01312026150405": "%m%d%Y%H%M%S",
+			"20120120150405": `"2012-01-20T15:04:05Z"`, "32503680000000": `"3000-01-01T00:00:00Z"`,
+		}},
+		{millis, "UTC", []string{"%Y%m%d%H%M"}, map[string]string{
+			"202601311504": `"2026-01-31T15:04:00Z"`, "202602301504": "not a valid time", "1769871845000": usual,
 		}},
 		{micros, "", nil, map[string]string{
 			"1769871845000000": usual, "1769871845000": "ambiguous", "20260131150405123": "ambiguous",
@@ -70,7 +74,7 @@ func TestTimes(t *testing.T) {
 // FuzzTimes checks that each format that an error suggests gives the promised date, and that any format gives JSON.
 func FuzzTimes(f *testing.F) {
 	for _, cell := range []string{"1/2/2026", "01.02.26 8:00", "202601311504", "2026013115", "20260131150405123", "2026",
-		"1769871845", "1769871845123456789", "253402214400000", "-5", "31-Jan-26"} {
+		"1769871845", "1769871845123456789", "253402214400000", "-5", "31-Jan-26", "01022026150405"} {
 		f.Add(cell, "%d/%m/%Y")
 	}
 	advice := regexp.MustCompile(`--time-format '([^']*)' for (\d+ \w+ \d+)`)

@@ -62,7 +62,9 @@ func (s *csvSource) open(in io.Reader, warnings io.Writer) (source, error) {
 	if s.lines, err = newLineReader(in, int(o.MaxLine), o.encoding); err != nil {
 		return nil, err
 	}
-	s.lines.acceptCR()
+	if layout.Quoting != csvrows.QuotingBackslash { // MySQL does not escape a carriage return in a cell
+		s.lines.acceptCR()
+	}
 	layout.MaxRowBytes, layout.Warnings = int(o.MaxLine), &csvrows.Warnings{To: warnings}
 	s.rows, err = csvrows.NewReader(csvLines{s.lines}, layout)
 	if err == io.EOF {
