@@ -163,8 +163,8 @@ func (s *Set) makeTraffic() {
 		ackedRecords: s.counterVec("topic_acknowledged_records_total",
 			"Records committed by leaders on this broker.", "topic"),
 		fetchedBytes: s.counterVec("topic_fetched_bytes_total",
-			"Batch bytes fetched from replicas on this broker.", "topic"),
-		fetchedRecords: s.counterVec("topic_fetched_records_total", "Records fetched from replicas on this broker.",
+			"Bytes fetched or delivered from this broker.", "topic"),
+		fetchedRecords: s.counterVec("topic_fetched_records_total", "Records fetched or delivered from this broker.",
 			"topic"),
 	}
 	s.topics = topicMeters{set: s}

@@ -6,7 +6,7 @@ import (
 )
 
 // countDeliveries counts the messages that a receive has taken from a partition.
-func (p partition) countDeliveries(group string, messages []queue.Message) {
+func (q *Queues) countDeliveries(p partition, topic, group string, messages []queue.Message) {
 	if len(messages) == 0 {
 		return
 	}
@@ -21,6 +21,7 @@ func (p partition) countDeliveries(group string, messages []queue.Message) {
 	tally.Add(rate.Delivered, len(messages))
 	tally.Add(rate.DeliveredBytes, bytes)
 	tally.Add(rate.Redelivered, again)
+	q.route.Replicas().CountDelivered(topic, len(messages), bytes)
 }
 
 // countAcknowledgements counts the messages that workers have accepted. A rejection is no acknowledgement.

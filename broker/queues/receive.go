@@ -174,7 +174,7 @@ func (q *Queues) takeHere(ctx context.Context, req api.ReceiveRequest) (out []ap
 			err = e
 			continue
 		}
-		p.countDeliveries(req.Subscription, messages)
+		q.countDeliveries(p, req.Queue, req.Subscription, messages)
 		out = appendDeliveries(out, p, messages)
 		for i := range messages {
 			req.MaxBytes -= queue.FramedSize(&messages[i].Record)

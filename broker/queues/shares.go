@@ -107,7 +107,7 @@ func (q *Queues) takeShared(
 			if err = e; err == nil && ready > 0 && free > 0 {
 				messages, err = p.Take(ctx, queue.TakeRequest{Group: req.Group, Max: min(req.Max, free),
 					MaxBytes: req.MaxBytes, Lock: lock, Worker: req.Worker, Bound: bound, LastAlone: true})
-				p.countDeliveries(req.Group, messages)
+				q.countDeliveries(p, tp.Topic, req.Group, messages)
 			}
 		}
 		if ctx.Err() == nil && err != nil || len(messages) > 0 {

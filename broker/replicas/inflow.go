@@ -23,3 +23,9 @@ func (m inflowMeter) Acknowledged(records, bytes int, took time.Duration) {
 
 // Inflow returns the records that producers have added since this replica was last elected, and their stored size.
 func (h *Replica) Inflow() rate.Readings { return h.inflow.Load().Read() }
+
+// CountDelivered adds what a queue or subscription has delivered to the topic's consumed records. Such deliveries do
+// not pass through a fetch.
+func (m *Manager) CountDelivered(topic string, messages, bytes int) {
+	m.cfg.Metrics.Topic(topic).Fetched(messages, bytes)
+}

@@ -15,7 +15,7 @@ func (h *home) countDelivered(m *member, deliveries []mq.Delivery) {
 	if m.info.NoAck {
 		kind = rate.DeliveredNoAck
 	}
-	mq.CountDeliveries(h.store.Meter(), kind, deliveries)
+	h.countDeliveries(kind, deliveries)
 }
 
 // countGot counts what a home sends in answer to a get.
@@ -24,7 +24,20 @@ func (h *home) countGot(m *member, deliveries []mq.Delivery) {
 	if m.info.NoAck {
 		kind = rate.GotNoAck
 	}
+	h.countDeliveries(kind, deliveries)
+}
+
+// countDeliveries counts for the queue, and for its topic if it is durable.
+func (h *home) countDeliveries(kind rate.Kind, deliveries []mq.Delivery) {
 	mq.CountDeliveries(h.store.Meter(), kind, deliveries)
+	if h.replica == nil {
+		return
+	}
+	bytes := 0
+	for i := range deliveries {
+		bytes += deliveries[i].Size
+	}
+	h.d.route.Replicas().CountDelivered(h.queue.Topic, len(deliveries), bytes)
 }
 
 // countSettled counts the acknowledgements of clients. The front end sends those of a NoAck consumer itself.

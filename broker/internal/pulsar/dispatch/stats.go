@@ -116,6 +116,9 @@ func (c *consumer) countDelivered(o *outbox) {
 		tally.Add(rate.Delivered, int(o.messages))
 		tally.Add(rate.DeliveredBytes, o.bytes)
 	}
+	if l := c.sub.leader; l.log != nil {
+		l.service.route.Replicas().CountDelivered(l.tp.Topic, int(o.messages), o.bytes)
+	}
 	c.counters.LastConsumedMs = time.Now().UnixMilli()
 	c.sub.counters.LastConsumedMs = c.counters.LastConsumedMs
 }
