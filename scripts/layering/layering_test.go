@@ -45,7 +45,7 @@ var layers = []layer{
 		within(internal, features...),
 		within(internal, "ops/...", "catalog", "base/pool/...", "admin/queueadmin", "load/hotspots", "mq/importedhash",
 			"mq/mqadmin", "mq/selector", "pulsar/stored", "pulsar/wire", "schemas/payloads", "streams/shard",
-			"admin/routes", "tables/settings", "tables/state", "base/memlimit",
+			"admin/routes", "admin/overview", "tables/settings", "tables/state", "base/memlimit",
 			"pulsar/avro", "tenancy/tenantapi", "server/preauth", "server/readiness", "streamsgroup")), "proto base"},
 	// The core is the broker without its features: metadata, replicas, records, groups, queues and security.
 	{"core", append(within(internal, "health/...", "leaders", "migrate", "module/...", "peers/...", "replicated",

@@ -493,7 +493,9 @@ func (x *PartitionMetadata) GetPartitionId() uint64 {
 }
 
 type StatusRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Return only the concerns. They take longer, because the readers and the disks are examined.
+	Concerns      bool `protobuf:"varint,1,opt,name=concerns,proto3" json:"concerns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -528,6 +530,75 @@ func (*StatusRequest) Descriptor() ([]byte, []int) {
 	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{4}
 }
 
+func (x *StatusRequest) GetConcerns() bool {
+	if x != nil {
+		return x.Concerns
+	}
+	return false
+}
+
+// Something about a reader or a disk that an operator should know.
+type Concern struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	What   string                 `protobuf:"bytes,1,opt,name=what,proto3" json:"what,omitempty"`
+	Advice string                 `protobuf:"bytes,2,opt,name=advice,proto3" json:"advice,omitempty"`
+	// It needs action now.
+	Urgent        bool `protobuf:"varint,3,opt,name=urgent,proto3" json:"urgent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Concern) Reset() {
+	*x = Concern{}
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Concern) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Concern) ProtoMessage() {}
+
+func (x *Concern) ProtoReflect() protoreflect.Message {
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Concern.ProtoReflect.Descriptor instead.
+func (*Concern) Descriptor() ([]byte, []int) {
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Concern) GetWhat() string {
+	if x != nil {
+		return x.What
+	}
+	return ""
+}
+
+func (x *Concern) GetAdvice() string {
+	if x != nil {
+		return x.Advice
+	}
+	return ""
+}
+
+func (x *Concern) GetUrgent() bool {
+	if x != nil {
+		return x.Urgent
+	}
+	return false
+}
+
 type BrokerStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	BrokerId      int32                  `protobuf:"varint,1,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
@@ -552,7 +623,7 @@ type BrokerStatus struct {
 
 func (x *BrokerStatus) Reset() {
 	*x = BrokerStatus{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[5]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -564,7 +635,7 @@ func (x *BrokerStatus) String() string {
 func (*BrokerStatus) ProtoMessage() {}
 
 func (x *BrokerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[5]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -577,7 +648,7 @@ func (x *BrokerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrokerStatus.ProtoReflect.Descriptor instead.
 func (*BrokerStatus) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{5}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *BrokerStatus) GetBrokerId() int32 {
@@ -686,7 +757,7 @@ type BrokerLoad struct {
 
 func (x *BrokerLoad) Reset() {
 	*x = BrokerLoad{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[6]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -698,7 +769,7 @@ func (x *BrokerLoad) String() string {
 func (*BrokerLoad) ProtoMessage() {}
 
 func (x *BrokerLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[6]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -711,7 +782,7 @@ func (x *BrokerLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrokerLoad.ProtoReflect.Descriptor instead.
 func (*BrokerLoad) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{6}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *BrokerLoad) GetBytesInPerSecond() int64 {
@@ -753,7 +824,7 @@ type KafkaListener struct {
 
 func (x *KafkaListener) Reset() {
 	*x = KafkaListener{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[7]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -765,7 +836,7 @@ func (x *KafkaListener) String() string {
 func (*KafkaListener) ProtoMessage() {}
 
 func (x *KafkaListener) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[7]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -778,7 +849,7 @@ func (x *KafkaListener) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaListener.ProtoReflect.Descriptor instead.
 func (*KafkaListener) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{7}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *KafkaListener) GetName() string {
@@ -807,7 +878,7 @@ type PartitionProblem struct {
 
 func (x *PartitionProblem) Reset() {
 	*x = PartitionProblem{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[8]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -819,7 +890,7 @@ func (x *PartitionProblem) String() string {
 func (*PartitionProblem) ProtoMessage() {}
 
 func (x *PartitionProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[8]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -832,7 +903,7 @@ func (x *PartitionProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionProblem.ProtoReflect.Descriptor instead.
 func (*PartitionProblem) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{8}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PartitionProblem) GetTopic() string {
@@ -881,13 +952,15 @@ type StatusResponse struct {
 	TenantTopics int32 `protobuf:"varint,13,opt,name=tenant_topics,json=tenantTopics,proto3" json:"tenant_topics,omitempty"`
 	// How many of the partitions belong to internal_topics and tenant_topics, which ListTopics leaves out by default.
 	UnlistedPartitions int32 `protobuf:"varint,14,opt,name=unlisted_partitions,json=unlistedPartitions,proto3" json:"unlisted_partitions,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Only if the request asks for them. The urgent ones come first.
+	Concerns      []*Concern `protobuf:"bytes,15,rep,name=concerns,proto3" json:"concerns,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[9]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -899,7 +972,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[9]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -912,7 +985,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{9}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *StatusResponse) GetClusterId() string {
@@ -1013,6 +1086,13 @@ func (x *StatusResponse) GetUnlistedPartitions() int32 {
 	return 0
 }
 
+func (x *StatusResponse) GetConcerns() []*Concern {
+	if x != nil {
+		return x.Concerns
+	}
+	return nil
+}
+
 type DecommissionRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	BrokerId int32                  `protobuf:"varint,1,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
@@ -1024,7 +1104,7 @@ type DecommissionRequest struct {
 
 func (x *DecommissionRequest) Reset() {
 	*x = DecommissionRequest{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[10]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1036,7 +1116,7 @@ func (x *DecommissionRequest) String() string {
 func (*DecommissionRequest) ProtoMessage() {}
 
 func (x *DecommissionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[10]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1049,7 +1129,7 @@ func (x *DecommissionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecommissionRequest.ProtoReflect.Descriptor instead.
 func (*DecommissionRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{10}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DecommissionRequest) GetBrokerId() int32 {
@@ -1076,7 +1156,7 @@ type DecommissionResponse struct {
 
 func (x *DecommissionResponse) Reset() {
 	*x = DecommissionResponse{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[11]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1088,7 +1168,7 @@ func (x *DecommissionResponse) String() string {
 func (*DecommissionResponse) ProtoMessage() {}
 
 func (x *DecommissionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[11]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1101,7 +1181,7 @@ func (x *DecommissionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecommissionResponse.ProtoReflect.Descriptor instead.
 func (*DecommissionResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{11}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DecommissionResponse) GetReplicasToMove() int32 {
@@ -1120,7 +1200,7 @@ type RecommissionRequest struct {
 
 func (x *RecommissionRequest) Reset() {
 	*x = RecommissionRequest{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[12]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1132,7 +1212,7 @@ func (x *RecommissionRequest) String() string {
 func (*RecommissionRequest) ProtoMessage() {}
 
 func (x *RecommissionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[12]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1145,7 +1225,7 @@ func (x *RecommissionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecommissionRequest.ProtoReflect.Descriptor instead.
 func (*RecommissionRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{12}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RecommissionRequest) GetBrokerId() int32 {
@@ -1163,7 +1243,7 @@ type RecommissionResponse struct {
 
 func (x *RecommissionResponse) Reset() {
 	*x = RecommissionResponse{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[13]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1175,7 +1255,7 @@ func (x *RecommissionResponse) String() string {
 func (*RecommissionResponse) ProtoMessage() {}
 
 func (x *RecommissionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[13]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1188,7 +1268,7 @@ func (x *RecommissionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecommissionResponse.ProtoReflect.Descriptor instead.
 func (*RecommissionResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{13}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 type ListClientsRequest struct {
@@ -1199,7 +1279,7 @@ type ListClientsRequest struct {
 
 func (x *ListClientsRequest) Reset() {
 	*x = ListClientsRequest{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[14]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1211,7 +1291,7 @@ func (x *ListClientsRequest) String() string {
 func (*ListClientsRequest) ProtoMessage() {}
 
 func (x *ListClientsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[14]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1224,7 +1304,7 @@ func (x *ListClientsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClientsRequest.ProtoReflect.Descriptor instead.
 func (*ListClientsRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{14}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 type ListClientsResponse struct {
@@ -1240,7 +1320,7 @@ type ListClientsResponse struct {
 
 func (x *ListClientsResponse) Reset() {
 	*x = ListClientsResponse{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[15]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1252,7 +1332,7 @@ func (x *ListClientsResponse) String() string {
 func (*ListClientsResponse) ProtoMessage() {}
 
 func (x *ListClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[15]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1265,7 +1345,7 @@ func (x *ListClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClientsResponse.ProtoReflect.Descriptor instead.
 func (*ListClientsResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{15}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListClientsResponse) GetClients() []*ClientGroup {
@@ -1310,7 +1390,7 @@ type ClientGroup struct {
 
 func (x *ClientGroup) Reset() {
 	*x = ClientGroup{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[16]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1322,7 +1402,7 @@ func (x *ClientGroup) String() string {
 func (*ClientGroup) ProtoMessage() {}
 
 func (x *ClientGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[16]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1335,7 +1415,7 @@ func (x *ClientGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientGroup.ProtoReflect.Descriptor instead.
 func (*ClientGroup) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{16}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ClientGroup) GetBrokerId() int32 {
@@ -1407,7 +1487,7 @@ type GetHistoryRequest struct {
 
 func (x *GetHistoryRequest) Reset() {
 	*x = GetHistoryRequest{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[17]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1419,7 +1499,7 @@ func (x *GetHistoryRequest) String() string {
 func (*GetHistoryRequest) ProtoMessage() {}
 
 func (x *GetHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[17]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1432,7 +1512,7 @@ func (x *GetHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHistoryRequest.ProtoReflect.Descriptor instead.
 func (*GetHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{17}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *GetHistoryRequest) GetSubject() HistorySubject {
@@ -1465,7 +1545,7 @@ type GetHistoryResponse struct {
 
 func (x *GetHistoryResponse) Reset() {
 	*x = GetHistoryResponse{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[18]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1477,7 +1557,7 @@ func (x *GetHistoryResponse) String() string {
 func (*GetHistoryResponse) ProtoMessage() {}
 
 func (x *GetHistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[18]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1490,7 +1570,7 @@ func (x *GetHistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHistoryResponse.ProtoReflect.Descriptor instead.
 func (*GetHistoryResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{18}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *GetHistoryResponse) GetSeries() []*Series {
@@ -1518,7 +1598,7 @@ type Series struct {
 
 func (x *Series) Reset() {
 	*x = Series{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[19]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1530,7 +1610,7 @@ func (x *Series) String() string {
 func (*Series) ProtoMessage() {}
 
 func (x *Series) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[19]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1543,7 +1623,7 @@ func (x *Series) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Series.ProtoReflect.Descriptor instead.
 func (*Series) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{19}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Series) GetBrokerId() int32 {
@@ -1592,7 +1672,7 @@ type DiagnoseRequest struct {
 
 func (x *DiagnoseRequest) Reset() {
 	*x = DiagnoseRequest{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[20]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1604,7 +1684,7 @@ func (x *DiagnoseRequest) String() string {
 func (*DiagnoseRequest) ProtoMessage() {}
 
 func (x *DiagnoseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[20]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1617,7 +1697,7 @@ func (x *DiagnoseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiagnoseRequest.ProtoReflect.Descriptor instead.
 func (*DiagnoseRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{20}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DiagnoseRequest) GetBrokerId() int32 {
@@ -1643,7 +1723,7 @@ type DiagnoseResponse struct {
 
 func (x *DiagnoseResponse) Reset() {
 	*x = DiagnoseResponse{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[21]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1655,7 +1735,7 @@ func (x *DiagnoseResponse) String() string {
 func (*DiagnoseResponse) ProtoMessage() {}
 
 func (x *DiagnoseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[21]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1668,7 +1748,7 @@ func (x *DiagnoseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiagnoseResponse.ProtoReflect.Descriptor instead.
 func (*DiagnoseResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{21}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DiagnoseResponse) GetFiles() []*DiagnosticFile {
@@ -1688,7 +1768,7 @@ type DiagnosticFile struct {
 
 func (x *DiagnosticFile) Reset() {
 	*x = DiagnosticFile{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[22]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1700,7 +1780,7 @@ func (x *DiagnosticFile) String() string {
 func (*DiagnosticFile) ProtoMessage() {}
 
 func (x *DiagnosticFile) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[22]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1713,7 +1793,7 @@ func (x *DiagnosticFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiagnosticFile.ProtoReflect.Descriptor instead.
 func (*DiagnosticFile) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{22}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DiagnosticFile) GetName() string {
@@ -1739,7 +1819,7 @@ type RebalanceRequest struct {
 
 func (x *RebalanceRequest) Reset() {
 	*x = RebalanceRequest{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[23]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1751,7 +1831,7 @@ func (x *RebalanceRequest) String() string {
 func (*RebalanceRequest) ProtoMessage() {}
 
 func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[23]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1764,7 +1844,7 @@ func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceRequest.ProtoReflect.Descriptor instead.
 func (*RebalanceRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{23}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RebalanceRequest) GetDryRun() bool {
@@ -1785,7 +1865,7 @@ type RebalanceResponse struct {
 
 func (x *RebalanceResponse) Reset() {
 	*x = RebalanceResponse{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[24]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1797,7 +1877,7 @@ func (x *RebalanceResponse) String() string {
 func (*RebalanceResponse) ProtoMessage() {}
 
 func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[24]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1810,7 +1890,7 @@ func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceResponse.ProtoReflect.Descriptor instead.
 func (*RebalanceResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{24}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RebalanceResponse) GetMoves() []*ReplicaMove {
@@ -1839,7 +1919,7 @@ type ReplicaMove struct {
 
 func (x *ReplicaMove) Reset() {
 	*x = ReplicaMove{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[25]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1851,7 +1931,7 @@ func (x *ReplicaMove) String() string {
 func (*ReplicaMove) ProtoMessage() {}
 
 func (x *ReplicaMove) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[25]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1864,7 +1944,7 @@ func (x *ReplicaMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaMove.ProtoReflect.Descriptor instead.
 func (*ReplicaMove) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{25}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ReplicaMove) GetTopic() string {
@@ -1905,7 +1985,7 @@ type ElectLeadersRequest struct {
 
 func (x *ElectLeadersRequest) Reset() {
 	*x = ElectLeadersRequest{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[26]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1917,7 +1997,7 @@ func (x *ElectLeadersRequest) String() string {
 func (*ElectLeadersRequest) ProtoMessage() {}
 
 func (x *ElectLeadersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[26]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1930,7 +2010,7 @@ func (x *ElectLeadersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeadersRequest.ProtoReflect.Descriptor instead.
 func (*ElectLeadersRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{26}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ElectLeadersRequest) GetPartitions() []*TopicPartition {
@@ -1950,7 +2030,7 @@ type ElectLeadersResponse struct {
 
 func (x *ElectLeadersResponse) Reset() {
 	*x = ElectLeadersResponse{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[27]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1962,7 +2042,7 @@ func (x *ElectLeadersResponse) String() string {
 func (*ElectLeadersResponse) ProtoMessage() {}
 
 func (x *ElectLeadersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[27]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1975,7 +2055,7 @@ func (x *ElectLeadersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeadersResponse.ProtoReflect.Descriptor instead.
 func (*ElectLeadersResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{27}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ElectLeadersResponse) GetOutcomes() []*ElectionOutcome {
@@ -1998,7 +2078,7 @@ type ElectionOutcome struct {
 
 func (x *ElectionOutcome) Reset() {
 	*x = ElectionOutcome{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[28]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2010,7 +2090,7 @@ func (x *ElectionOutcome) String() string {
 func (*ElectionOutcome) ProtoMessage() {}
 
 func (x *ElectionOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[28]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2023,7 +2103,7 @@ func (x *ElectionOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectionOutcome.ProtoReflect.Descriptor instead.
 func (*ElectionOutcome) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{28}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ElectionOutcome) GetTopic() string {
@@ -2064,7 +2144,7 @@ type DescribeSettingsRequest struct {
 
 func (x *DescribeSettingsRequest) Reset() {
 	*x = DescribeSettingsRequest{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[29]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2076,7 +2156,7 @@ func (x *DescribeSettingsRequest) String() string {
 func (*DescribeSettingsRequest) ProtoMessage() {}
 
 func (x *DescribeSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[29]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2089,7 +2169,7 @@ func (x *DescribeSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeSettingsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{29}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DescribeSettingsRequest) GetBrokerId() int32 {
@@ -2109,7 +2189,7 @@ type DescribeSettingsResponse struct {
 
 func (x *DescribeSettingsResponse) Reset() {
 	*x = DescribeSettingsResponse{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[30]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2121,7 +2201,7 @@ func (x *DescribeSettingsResponse) String() string {
 func (*DescribeSettingsResponse) ProtoMessage() {}
 
 func (x *DescribeSettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[30]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2134,7 +2214,7 @@ func (x *DescribeSettingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeSettingsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeSettingsResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{30}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *DescribeSettingsResponse) GetBrokerId() int32 {
@@ -2165,7 +2245,7 @@ type BrokerSetting struct {
 
 func (x *BrokerSetting) Reset() {
 	*x = BrokerSetting{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[31]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2177,7 +2257,7 @@ func (x *BrokerSetting) String() string {
 func (*BrokerSetting) ProtoMessage() {}
 
 func (x *BrokerSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[31]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2190,7 +2270,7 @@ func (x *BrokerSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrokerSetting.ProtoReflect.Descriptor instead.
 func (*BrokerSetting) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{31}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *BrokerSetting) GetKey() string {
@@ -2241,7 +2321,7 @@ type AlterSettingsRequest struct {
 
 func (x *AlterSettingsRequest) Reset() {
 	*x = AlterSettingsRequest{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[32]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2253,7 +2333,7 @@ func (x *AlterSettingsRequest) String() string {
 func (*AlterSettingsRequest) ProtoMessage() {}
 
 func (x *AlterSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[32]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2266,7 +2346,7 @@ func (x *AlterSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterSettingsRequest.ProtoReflect.Descriptor instead.
 func (*AlterSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{32}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AlterSettingsRequest) GetBrokerId() int32 {
@@ -2298,7 +2378,7 @@ type AlterSettingsResponse struct {
 
 func (x *AlterSettingsResponse) Reset() {
 	*x = AlterSettingsResponse{}
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[33]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2310,7 +2390,7 @@ func (x *AlterSettingsResponse) String() string {
 func (*AlterSettingsResponse) ProtoMessage() {}
 
 func (x *AlterSettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_flotilla_v1_cluster_proto_msgTypes[33]
+	mi := &file_flotilla_v1_cluster_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2323,7 +2403,7 @@ func (x *AlterSettingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterSettingsResponse.ProtoReflect.Descriptor instead.
 func (*AlterSettingsResponse) Descriptor() ([]byte, []int) {
-	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{33}
+	return file_flotilla_v1_cluster_proto_rawDescGZIP(), []int{34}
 }
 
 var File_flotilla_v1_cluster_proto protoreflect.FileDescriptor
@@ -2355,8 +2435,13 @@ const file_flotilla_v1_cluster_proto_rawDesc = "" +
 	"\x06leader\x18\x02 \x01(\x05R\x06leader\x12!\n" +
 	"\fleader_epoch\x18\x03 \x01(\x05R\vleaderEpoch\x12\x1a\n" +
 	"\breplicas\x18\x04 \x03(\x05R\breplicas\x12!\n" +
-	"\fpartition_id\x18\x05 \x01(\x04R\vpartitionId\"\x0f\n" +
-	"\rStatusRequest\"\xe5\x03\n" +
+	"\fpartition_id\x18\x05 \x01(\x04R\vpartitionId\"+\n" +
+	"\rStatusRequest\x12\x1a\n" +
+	"\bconcerns\x18\x01 \x01(\bR\bconcerns\"M\n" +
+	"\aConcern\x12\x12\n" +
+	"\x04what\x18\x01 \x01(\tR\x04what\x12\x16\n" +
+	"\x06advice\x18\x02 \x01(\tR\x06advice\x12\x16\n" +
+	"\x06urgent\x18\x03 \x01(\bR\x06urgent\"\xe5\x03\n" +
 	"\fBrokerStatus\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12!\n" +
 	"\fgrpc_address\x18\x02 \x01(\tR\vgrpcAddress\x12!\n" +
@@ -2386,7 +2471,7 @@ const file_flotilla_v1_cluster_proto_rawDesc = "" +
 	"\x10PartitionProblem\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x18\n" +
-	"\aproblem\x18\x03 \x01(\tR\aproblem\"\xa6\x04\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\"\xd8\x04\n" +
 	"\x0eStatusResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12#\n" +
@@ -2405,7 +2490,8 @@ const file_flotilla_v1_cluster_proto_rawDesc = "" +
 	"\bwarnings\x18\v \x03(\tR\bwarnings\x12'\n" +
 	"\x0finternal_topics\x18\f \x01(\x05R\x0einternalTopics\x12#\n" +
 	"\rtenant_topics\x18\r \x01(\x05R\ftenantTopics\x12/\n" +
-	"\x13unlisted_partitions\x18\x0e \x01(\x05R\x12unlistedPartitions\"K\n" +
+	"\x13unlisted_partitions\x18\x0e \x01(\x05R\x12unlistedPartitions\x120\n" +
+	"\bconcerns\x18\x0f \x03(\v2\x14.flotilla.v1.ConcernR\bconcerns\"K\n" +
 	"\x13DecommissionRequest\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"@\n" +
@@ -2536,7 +2622,7 @@ func file_flotilla_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_flotilla_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_flotilla_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_flotilla_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_flotilla_v1_cluster_proto_goTypes = []any{
 	(BrokerState)(0),                 // 0: flotilla.v1.BrokerState
 	(HistorySubject)(0),              // 1: flotilla.v1.HistorySubject
@@ -2546,89 +2632,91 @@ var file_flotilla_v1_cluster_proto_goTypes = []any{
 	(*TopicMetadata)(nil),            // 5: flotilla.v1.TopicMetadata
 	(*PartitionMetadata)(nil),        // 6: flotilla.v1.PartitionMetadata
 	(*StatusRequest)(nil),            // 7: flotilla.v1.StatusRequest
-	(*BrokerStatus)(nil),             // 8: flotilla.v1.BrokerStatus
-	(*BrokerLoad)(nil),               // 9: flotilla.v1.BrokerLoad
-	(*KafkaListener)(nil),            // 10: flotilla.v1.KafkaListener
-	(*PartitionProblem)(nil),         // 11: flotilla.v1.PartitionProblem
-	(*StatusResponse)(nil),           // 12: flotilla.v1.StatusResponse
-	(*DecommissionRequest)(nil),      // 13: flotilla.v1.DecommissionRequest
-	(*DecommissionResponse)(nil),     // 14: flotilla.v1.DecommissionResponse
-	(*RecommissionRequest)(nil),      // 15: flotilla.v1.RecommissionRequest
-	(*RecommissionResponse)(nil),     // 16: flotilla.v1.RecommissionResponse
-	(*ListClientsRequest)(nil),       // 17: flotilla.v1.ListClientsRequest
-	(*ListClientsResponse)(nil),      // 18: flotilla.v1.ListClientsResponse
-	(*ClientGroup)(nil),              // 19: flotilla.v1.ClientGroup
-	(*GetHistoryRequest)(nil),        // 20: flotilla.v1.GetHistoryRequest
-	(*GetHistoryResponse)(nil),       // 21: flotilla.v1.GetHistoryResponse
-	(*Series)(nil),                   // 22: flotilla.v1.Series
-	(*DiagnoseRequest)(nil),          // 23: flotilla.v1.DiagnoseRequest
-	(*DiagnoseResponse)(nil),         // 24: flotilla.v1.DiagnoseResponse
-	(*DiagnosticFile)(nil),           // 25: flotilla.v1.DiagnosticFile
-	(*RebalanceRequest)(nil),         // 26: flotilla.v1.RebalanceRequest
-	(*RebalanceResponse)(nil),        // 27: flotilla.v1.RebalanceResponse
-	(*ReplicaMove)(nil),              // 28: flotilla.v1.ReplicaMove
-	(*ElectLeadersRequest)(nil),      // 29: flotilla.v1.ElectLeadersRequest
-	(*ElectLeadersResponse)(nil),     // 30: flotilla.v1.ElectLeadersResponse
-	(*ElectionOutcome)(nil),          // 31: flotilla.v1.ElectionOutcome
-	(*DescribeSettingsRequest)(nil),  // 32: flotilla.v1.DescribeSettingsRequest
-	(*DescribeSettingsResponse)(nil), // 33: flotilla.v1.DescribeSettingsResponse
-	(*BrokerSetting)(nil),            // 34: flotilla.v1.BrokerSetting
-	(*AlterSettingsRequest)(nil),     // 35: flotilla.v1.AlterSettingsRequest
-	(*AlterSettingsResponse)(nil),    // 36: flotilla.v1.AlterSettingsResponse
-	nil,                              // 37: flotilla.v1.AlterSettingsRequest.SetEntry
-	(*BrokerEndpoint)(nil),           // 38: flotilla.v1.BrokerEndpoint
-	(*TopicPartition)(nil),           // 39: flotilla.v1.TopicPartition
-	(*ErrorDetail)(nil),              // 40: flotilla.v1.ErrorDetail
+	(*Concern)(nil),                  // 8: flotilla.v1.Concern
+	(*BrokerStatus)(nil),             // 9: flotilla.v1.BrokerStatus
+	(*BrokerLoad)(nil),               // 10: flotilla.v1.BrokerLoad
+	(*KafkaListener)(nil),            // 11: flotilla.v1.KafkaListener
+	(*PartitionProblem)(nil),         // 12: flotilla.v1.PartitionProblem
+	(*StatusResponse)(nil),           // 13: flotilla.v1.StatusResponse
+	(*DecommissionRequest)(nil),      // 14: flotilla.v1.DecommissionRequest
+	(*DecommissionResponse)(nil),     // 15: flotilla.v1.DecommissionResponse
+	(*RecommissionRequest)(nil),      // 16: flotilla.v1.RecommissionRequest
+	(*RecommissionResponse)(nil),     // 17: flotilla.v1.RecommissionResponse
+	(*ListClientsRequest)(nil),       // 18: flotilla.v1.ListClientsRequest
+	(*ListClientsResponse)(nil),      // 19: flotilla.v1.ListClientsResponse
+	(*ClientGroup)(nil),              // 20: flotilla.v1.ClientGroup
+	(*GetHistoryRequest)(nil),        // 21: flotilla.v1.GetHistoryRequest
+	(*GetHistoryResponse)(nil),       // 22: flotilla.v1.GetHistoryResponse
+	(*Series)(nil),                   // 23: flotilla.v1.Series
+	(*DiagnoseRequest)(nil),          // 24: flotilla.v1.DiagnoseRequest
+	(*DiagnoseResponse)(nil),         // 25: flotilla.v1.DiagnoseResponse
+	(*DiagnosticFile)(nil),           // 26: flotilla.v1.DiagnosticFile
+	(*RebalanceRequest)(nil),         // 27: flotilla.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),        // 28: flotilla.v1.RebalanceResponse
+	(*ReplicaMove)(nil),              // 29: flotilla.v1.ReplicaMove
+	(*ElectLeadersRequest)(nil),      // 30: flotilla.v1.ElectLeadersRequest
+	(*ElectLeadersResponse)(nil),     // 31: flotilla.v1.ElectLeadersResponse
+	(*ElectionOutcome)(nil),          // 32: flotilla.v1.ElectionOutcome
+	(*DescribeSettingsRequest)(nil),  // 33: flotilla.v1.DescribeSettingsRequest
+	(*DescribeSettingsResponse)(nil), // 34: flotilla.v1.DescribeSettingsResponse
+	(*BrokerSetting)(nil),            // 35: flotilla.v1.BrokerSetting
+	(*AlterSettingsRequest)(nil),     // 36: flotilla.v1.AlterSettingsRequest
+	(*AlterSettingsResponse)(nil),    // 37: flotilla.v1.AlterSettingsResponse
+	nil,                              // 38: flotilla.v1.AlterSettingsRequest.SetEntry
+	(*BrokerEndpoint)(nil),           // 39: flotilla.v1.BrokerEndpoint
+	(*TopicPartition)(nil),           // 40: flotilla.v1.TopicPartition
+	(*ErrorDetail)(nil),              // 41: flotilla.v1.ErrorDetail
 }
 var file_flotilla_v1_cluster_proto_depIdxs = []int32{
-	38, // 0: flotilla.v1.Metadata.brokers:type_name -> flotilla.v1.BrokerEndpoint
+	39, // 0: flotilla.v1.Metadata.brokers:type_name -> flotilla.v1.BrokerEndpoint
 	5,  // 1: flotilla.v1.Metadata.topics:type_name -> flotilla.v1.TopicMetadata
 	6,  // 2: flotilla.v1.TopicMetadata.partitions:type_name -> flotilla.v1.PartitionMetadata
 	0,  // 3: flotilla.v1.BrokerStatus.state:type_name -> flotilla.v1.BrokerState
-	10, // 4: flotilla.v1.BrokerStatus.kafka_listeners:type_name -> flotilla.v1.KafkaListener
-	9,  // 5: flotilla.v1.BrokerStatus.load:type_name -> flotilla.v1.BrokerLoad
-	8,  // 6: flotilla.v1.StatusResponse.brokers:type_name -> flotilla.v1.BrokerStatus
-	11, // 7: flotilla.v1.StatusResponse.problems:type_name -> flotilla.v1.PartitionProblem
-	19, // 8: flotilla.v1.ListClientsResponse.clients:type_name -> flotilla.v1.ClientGroup
-	1,  // 9: flotilla.v1.GetHistoryRequest.subject:type_name -> flotilla.v1.HistorySubject
-	22, // 10: flotilla.v1.GetHistoryResponse.series:type_name -> flotilla.v1.Series
-	25, // 11: flotilla.v1.DiagnoseResponse.files:type_name -> flotilla.v1.DiagnosticFile
-	28, // 12: flotilla.v1.RebalanceResponse.moves:type_name -> flotilla.v1.ReplicaMove
-	39, // 13: flotilla.v1.ElectLeadersRequest.partitions:type_name -> flotilla.v1.TopicPartition
-	31, // 14: flotilla.v1.ElectLeadersResponse.outcomes:type_name -> flotilla.v1.ElectionOutcome
-	40, // 15: flotilla.v1.ElectionOutcome.error:type_name -> flotilla.v1.ErrorDetail
-	34, // 16: flotilla.v1.DescribeSettingsResponse.settings:type_name -> flotilla.v1.BrokerSetting
-	2,  // 17: flotilla.v1.BrokerSetting.source:type_name -> flotilla.v1.SettingSource
-	37, // 18: flotilla.v1.AlterSettingsRequest.set:type_name -> flotilla.v1.AlterSettingsRequest.SetEntry
-	3,  // 19: flotilla.v1.Cluster.GetMetadata:input_type -> flotilla.v1.GetMetadataRequest
-	3,  // 20: flotilla.v1.Cluster.WatchMetadata:input_type -> flotilla.v1.GetMetadataRequest
-	7,  // 21: flotilla.v1.Cluster.Status:input_type -> flotilla.v1.StatusRequest
-	13, // 22: flotilla.v1.Cluster.Decommission:input_type -> flotilla.v1.DecommissionRequest
-	15, // 23: flotilla.v1.Cluster.Recommission:input_type -> flotilla.v1.RecommissionRequest
-	26, // 24: flotilla.v1.Cluster.Rebalance:input_type -> flotilla.v1.RebalanceRequest
-	29, // 25: flotilla.v1.Cluster.ElectLeaders:input_type -> flotilla.v1.ElectLeadersRequest
-	32, // 26: flotilla.v1.Cluster.DescribeSettings:input_type -> flotilla.v1.DescribeSettingsRequest
-	35, // 27: flotilla.v1.Cluster.AlterSettings:input_type -> flotilla.v1.AlterSettingsRequest
-	17, // 28: flotilla.v1.Cluster.ListClients:input_type -> flotilla.v1.ListClientsRequest
-	20, // 29: flotilla.v1.Cluster.GetHistory:input_type -> flotilla.v1.GetHistoryRequest
-	23, // 30: flotilla.v1.Cluster.Diagnose:input_type -> flotilla.v1.DiagnoseRequest
-	4,  // 31: flotilla.v1.Cluster.GetMetadata:output_type -> flotilla.v1.Metadata
-	4,  // 32: flotilla.v1.Cluster.WatchMetadata:output_type -> flotilla.v1.Metadata
-	12, // 33: flotilla.v1.Cluster.Status:output_type -> flotilla.v1.StatusResponse
-	14, // 34: flotilla.v1.Cluster.Decommission:output_type -> flotilla.v1.DecommissionResponse
-	16, // 35: flotilla.v1.Cluster.Recommission:output_type -> flotilla.v1.RecommissionResponse
-	27, // 36: flotilla.v1.Cluster.Rebalance:output_type -> flotilla.v1.RebalanceResponse
-	30, // 37: flotilla.v1.Cluster.ElectLeaders:output_type -> flotilla.v1.ElectLeadersResponse
-	33, // 38: flotilla.v1.Cluster.DescribeSettings:output_type -> flotilla.v1.DescribeSettingsResponse
-	36, // 39: flotilla.v1.Cluster.AlterSettings:output_type -> flotilla.v1.AlterSettingsResponse
-	18, // 40: flotilla.v1.Cluster.ListClients:output_type -> flotilla.v1.ListClientsResponse
-	21, // 41: flotilla.v1.Cluster.GetHistory:output_type -> flotilla.v1.GetHistoryResponse
-	24, // 42: flotilla.v1.Cluster.Diagnose:output_type -> flotilla.v1.DiagnoseResponse
-	31, // [31:43] is the sub-list for method output_type
-	19, // [19:31] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	11, // 4: flotilla.v1.BrokerStatus.kafka_listeners:type_name -> flotilla.v1.KafkaListener
+	10, // 5: flotilla.v1.BrokerStatus.load:type_name -> flotilla.v1.BrokerLoad
+	9,  // 6: flotilla.v1.StatusResponse.brokers:type_name -> flotilla.v1.BrokerStatus
+	12, // 7: flotilla.v1.StatusResponse.problems:type_name -> flotilla.v1.PartitionProblem
+	8,  // 8: flotilla.v1.StatusResponse.concerns:type_name -> flotilla.v1.Concern
+	20, // 9: flotilla.v1.ListClientsResponse.clients:type_name -> flotilla.v1.ClientGroup
+	1,  // 10: flotilla.v1.GetHistoryRequest.subject:type_name -> flotilla.v1.HistorySubject
+	23, // 11: flotilla.v1.GetHistoryResponse.series:type_name -> flotilla.v1.Series
+	26, // 12: flotilla.v1.DiagnoseResponse.files:type_name -> flotilla.v1.DiagnosticFile
+	29, // 13: flotilla.v1.RebalanceResponse.moves:type_name -> flotilla.v1.ReplicaMove
+	40, // 14: flotilla.v1.ElectLeadersRequest.partitions:type_name -> flotilla.v1.TopicPartition
+	32, // 15: flotilla.v1.ElectLeadersResponse.outcomes:type_name -> flotilla.v1.ElectionOutcome
+	41, // 16: flotilla.v1.ElectionOutcome.error:type_name -> flotilla.v1.ErrorDetail
+	35, // 17: flotilla.v1.DescribeSettingsResponse.settings:type_name -> flotilla.v1.BrokerSetting
+	2,  // 18: flotilla.v1.BrokerSetting.source:type_name -> flotilla.v1.SettingSource
+	38, // 19: flotilla.v1.AlterSettingsRequest.set:type_name -> flotilla.v1.AlterSettingsRequest.SetEntry
+	3,  // 20: flotilla.v1.Cluster.GetMetadata:input_type -> flotilla.v1.GetMetadataRequest
+	3,  // 21: flotilla.v1.Cluster.WatchMetadata:input_type -> flotilla.v1.GetMetadataRequest
+	7,  // 22: flotilla.v1.Cluster.Status:input_type -> flotilla.v1.StatusRequest
+	14, // 23: flotilla.v1.Cluster.Decommission:input_type -> flotilla.v1.DecommissionRequest
+	16, // 24: flotilla.v1.Cluster.Recommission:input_type -> flotilla.v1.RecommissionRequest
+	27, // 25: flotilla.v1.Cluster.Rebalance:input_type -> flotilla.v1.RebalanceRequest
+	30, // 26: flotilla.v1.Cluster.ElectLeaders:input_type -> flotilla.v1.ElectLeadersRequest
+	33, // 27: flotilla.v1.Cluster.DescribeSettings:input_type -> flotilla.v1.DescribeSettingsRequest
+	36, // 28: flotilla.v1.Cluster.AlterSettings:input_type -> flotilla.v1.AlterSettingsRequest
+	18, // 29: flotilla.v1.Cluster.ListClients:input_type -> flotilla.v1.ListClientsRequest
+	21, // 30: flotilla.v1.Cluster.GetHistory:input_type -> flotilla.v1.GetHistoryRequest
+	24, // 31: flotilla.v1.Cluster.Diagnose:input_type -> flotilla.v1.DiagnoseRequest
+	4,  // 32: flotilla.v1.Cluster.GetMetadata:output_type -> flotilla.v1.Metadata
+	4,  // 33: flotilla.v1.Cluster.WatchMetadata:output_type -> flotilla.v1.Metadata
+	13, // 34: flotilla.v1.Cluster.Status:output_type -> flotilla.v1.StatusResponse
+	15, // 35: flotilla.v1.Cluster.Decommission:output_type -> flotilla.v1.DecommissionResponse
+	17, // 36: flotilla.v1.Cluster.Recommission:output_type -> flotilla.v1.RecommissionResponse
+	28, // 37: flotilla.v1.Cluster.Rebalance:output_type -> flotilla.v1.RebalanceResponse
+	31, // 38: flotilla.v1.Cluster.ElectLeaders:output_type -> flotilla.v1.ElectLeadersResponse
+	34, // 39: flotilla.v1.Cluster.DescribeSettings:output_type -> flotilla.v1.DescribeSettingsResponse
+	37, // 40: flotilla.v1.Cluster.AlterSettings:output_type -> flotilla.v1.AlterSettingsResponse
+	19, // 41: flotilla.v1.Cluster.ListClients:output_type -> flotilla.v1.ListClientsResponse
+	22, // 42: flotilla.v1.Cluster.GetHistory:output_type -> flotilla.v1.GetHistoryResponse
+	25, // 43: flotilla.v1.Cluster.Diagnose:output_type -> flotilla.v1.DiagnoseResponse
+	32, // [32:44] is the sub-list for method output_type
+	20, // [20:32] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_flotilla_v1_cluster_proto_init() }
@@ -2643,7 +2731,7 @@ func file_flotilla_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_flotilla_v1_cluster_proto_rawDesc), len(file_flotilla_v1_cluster_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   35,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -3,12 +3,14 @@ package grpcapi
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/admin/overview"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
@@ -105,7 +107,15 @@ func sameMetadata(a, b *pb.Metadata) bool {
 	return same
 }
 
-func (s *clusterService) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
+func (s *clusterService) Status(ctx context.Context, req *pb.StatusRequest) (*pb.StatusResponse, error) {
+	if req.GetConcerns() {
+		resp := &pb.StatusResponse{}
+		for _, c := range overview.Concerns(ctx, brokerOf(ctx)) {
+			what := strings.ToValidUTF8(c.What, "?") // Kafka clients can give a group any name
+			resp.Concerns = append(resp.Concerns, &pb.Concern{What: what, Advice: c.Next, Urgent: c.Urgent})
+		}
+		return resp, nil
+	}
 	st, err := brokerOf(ctx).Status(ctx)
 	if err != nil {
 		return nil, toStatus(err)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -51,7 +52,10 @@ its disk.`,
 				view := ClusterToJSON(&s)
 				if !onlyStatus {
 					view.addStorage(cmd.Context(), admin)
-					view.addDisks(cmd.Context(), admin)
+					var wg sync.WaitGroup // both wait for an unresponsive broker
+					wg.Go(func() { view.addDisks(cmd.Context(), admin) })
+					view.addConcerns(cmd.Context(), admin)
+					wg.Wait()
 				}
 				if err := a.Emit(view, func(w io.Writer) { WriteCluster(w, view) }); err != nil {
 					return err

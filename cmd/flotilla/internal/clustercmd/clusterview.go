@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
@@ -30,6 +31,8 @@ type (
 		InternalTopics     int32 `json:"internalTopics,omitempty"`
 		TenantTopics       int32 `json:"tenantTopics,omitempty"`
 		UnlistedPartitions int32 `json:"unlistedPartitions,omitempty"`
+		// Concerns do not affect healthy either.
+		Concerns []client.Concern `json:"concerns,omitempty"`
 	}
 	brokerJSON struct {
 		ID            int32  `json:"id"`
@@ -129,6 +132,7 @@ func WriteCluster(w io.Writer, c *ClusterJSON) {
 	for _, warning := range c.Warnings {
 		cli.Printf(w, "warning: %s\n", warning)
 	}
+	writeConcerns(w, c.Concerns)
 	writeClusterProblems(w, c)
 }
 

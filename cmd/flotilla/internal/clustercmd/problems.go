@@ -9,6 +9,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
 // partitionsNamed is how many partitions one line names. The JSON output has all that the broker reports.
@@ -28,7 +29,7 @@ func writeClusterProblems(w io.Writer, c *ClusterJSON) {
 	}
 	lines := foldProblems(others)
 	if causes+len(lines) == 0 {
-		fmt.Fprintln(w, "no problems")
+		fmt.Fprintln(w, "no problems"+urgentClause(c.Concerns))
 		return
 	}
 	fmt.Fprintln(w, cli.Count(causes+len(lines), "problem")+":")
@@ -80,7 +81,9 @@ func splitEffects(problems []PartitionIssue) (effects, others []PartitionIssue) 
 	return effects, others
 }
 
-func (p PartitionIssue) place() string { return fmt.Sprintf("%s/%d", p.Topic, p.Partition) }
+func (p PartitionIssue) place() string {
+	return fmt.Sprintf("%s/%d", topicname.Shown(p.Topic), p.Partition)
+}
 
 // foldProblems returns one line for all partitions that have the same problem.
 func foldProblems(problems []PartitionIssue) (lines []string) {
