@@ -35,3 +35,12 @@ func (q AccessQuestion) Check() error {
 	}
 	return nil
 }
+
+// StoredName returns the name to ask about. A task takes the application's name, and an operation that of the topic.
+func (q AccessQuestion) StoredName() string {
+	_, isTask := resourceOfTask[q.Operation]
+	if isTask || q.Resource != "" && q.Resource != api.ResourceTopic.String() {
+		return q.Name
+	}
+	return ACLTopic(q.Name, false)
+}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/proto/topicname"
 	"github.com/flotilla-log/flotilla/proto/units"
 )
 
@@ -18,8 +19,19 @@ import (
 var textPrefixes = slices.Concat([]string{api.TagPrefix}, catalog.SettingPrefixes(catalog.TopicScope),
 	catalog.SettingPrefixes(catalog.GroupScope))
 
+// topicSettings are the settings whose value is a topic.
+var topicSettings = []string{"queue.dead.letter.topic", "errors.deadletterqueue.topic.name"}
+
+// ShownSetting returns a value in a form that Settings reads, with the name that applications use for a topic.
+func ShownSetting(key, value string) string {
+	if slices.Contains(topicSettings, key) {
+		return topicname.Shown(value)
+	}
+	return value
+}
+
 // Settings reads KEY=VALUE pairs. It converts a duration or size, such as 7d or 10GB, to the plain number that brokers
-// expect, and leaves other values unchanged. It refuses a key that is given twice.
+// expect, and an application's name for a topic to the stored one. It refuses a key that is given twice.
 func Settings(pairs []string) (map[string]string, error) {
 	settings := map[string]string{}
 	for _, pair := range pairs {
@@ -33,6 +45,9 @@ func Settings(pairs []string) (map[string]string, error) {
 		value, err := inSettingUnit(key, value)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", key, err)
+		}
+		if slices.Contains(topicSettings, key) {
+			value = topicname.Stored(strings.TrimSpace(value))
 		}
 		settings[key] = value
 	}

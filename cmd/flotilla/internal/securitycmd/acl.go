@@ -131,6 +131,7 @@ func aclAddCommand(a *cli.App) *cobra.Command {
 				"host"); err != nil {
 				return err
 			}
+			o.topic = input.ACLTopic(o.topic, o.prefix)
 			list := o.entries()
 			if o.principal == "" || len(o.operations) == 0 || len(list) == 0 {
 				return cli.UsageErrorf(
@@ -185,6 +186,12 @@ func eachACL(
 		view := []aclJSON{}
 		for _, filter := range o.filters() {
 			list, err := f(admin, filter)
+			// Entries under the application's name itself go first, so that they can be deleted without the effective ones.
+			stored := input.ACLTopic(filter.Name, filter.Prefixed)
+			if err == nil && len(list) == 0 && filter.Resource == "topic" && stored != filter.Name {
+				filter.Name = stored
+				list, err = f(admin, filter)
+			}
 			if err != nil {
 				return err
 			}

@@ -55,6 +55,7 @@ mqtt-subscribe or rabbitmq-admin. A task takes no --resource.`,
 			if err := typed.Check(); err != nil {
 				return cli.UsageErrorf("%v", err)
 			}
+			q.Name = typed.StoredName()
 			return a.WithAdmin(func(admin *client.Admin) error {
 				e, err := admin.ExplainAccess(cmd.Context(), q)
 				if err != nil {
