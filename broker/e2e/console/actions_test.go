@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/audit"
@@ -46,6 +47,7 @@ func actionCases(mirrorSource string) []actionCase {
 		{name: "grow-topic", audited: "CreatePartitions", fields: f("topic act-log partitions 2")},
 		{name: "publish-topic", audited: "ConsoleAction", fields: f("topic act-log value v headers a:b")},
 		{name: "reset-offsets", audited: "ResetOffsets", fields: f("group act-group topic act-log to latest")},
+		{name: "remove-member", audited: "ConsoleAction", fields: f("group act-group"), found: silentMember},
 		{name: "delete-group", audited: "DeleteGroup", fields: f("group act-group")},
 
 		{name: "create-queue", audited: "CreateTopic", fields: f("queue act-queue partitions 1")},
@@ -103,6 +105,13 @@ func actionCases(mirrorSource string) []actionCase {
 		{name: "recommission", audited: "Recommission", fields: f("broker 1"), mayFail: true},
 		{name: "delete-topic", audited: "DeleteTopic", fields: f("topic act-log")},
 	}
+}
+
+func silentMember(s suite) []string {
+	joined, err := s.b.JoinAndSync(s.Context(), api.NativeJoinRequest{Topics: []string{"act-log"},
+		MemberRef: api.MemberRef{Group: "act-group", Generation: -1}, SessionTimeout: 5 * time.Minute})
+	s.must(err)
+	return []string{"member", joined.MemberID}
 }
 
 func subscribeBilling(s suite) []string {

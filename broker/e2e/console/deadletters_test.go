@@ -127,6 +127,7 @@ func testDeadLetterExchange(s suite) {
 		s.awaitDeadLetters(cl.Queue(name), "parked-here", 1)
 	}
 	root.shows("/queue?name=parking-routed", ">1 dead letter<", "name=parked-here")
-	root.shows("/queue?name=parked-here", "<b>2</b> ready", "name=parking-routed", "name=parking-default")
+	root.shows("/queue?name=parked-here", "<b>2</b> ready", "name=parking-routed", "name=parking-default",
+		">rejected<")
 	root.shows("/queue?name=parked-elsewhere", "!is a dead-letter queue")
 }

@@ -1,6 +1,9 @@
 package console
 
 import (
+	"fmt"
+	"slices"
+
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/client"
 )
@@ -19,7 +22,7 @@ func testStopsAndNames(s suite) {
 	for _, path := range []string{"/queues?find=", "/queue?name=", "/readers?find=", "/topic?name=", "/routing?find="} {
 		root.shows(path+name, ">"+name, ">paused<", resume)
 	}
-	root.shows("/", "state bad", resume)
+	root.shows("/", resume)
 	s.user("stops-viewer", allow(api.OpDescribe, api.ResourceCluster, api.ClusterName)).shows("/", "!"+name)
 	cl := s.user("stops-nobody").client()
 	if got, err := cl.Admin().DescribeStops(s.Context(), cl.Queue("stops_-3aeu")); err != nil || got[0].State != "" {
@@ -35,7 +38,7 @@ func testStopsOfTenant(s suite) {
 	s.ok(owner.client().Admin().CreateTopic(s.Context(), client.TopicSpec{Name: "stops-own", Partitions: 1,
 		ReplicationFactor: 1, Settings: map[string]string{"queue": "true", "delivery.paused": "true"}}))
 	owner.shows("/queue?name=stops-own", resume)
-	owner.shows("/", resume)
+	owner.shows("/", resume, ">notice<")
 	s.tenant("stops-other").shows("/", "!stops-own")
 }
 
@@ -43,5 +46,16 @@ func testDeadLettersInOverview(s suite) {
 	s.c.CreateTopic("stops-dead", 1, 1, "queue", "true")
 	s.c.CreateTopic("stops-jobs", 1, 1, "queue", "true", "queue.dead.letter.topic", "stops-dead")
 	s.deadLetter(api.QueueRef{Queue: "stops-jobs"}, 5)
-	s.root().shows("/", "state bad", "Dead-letter queue stops-dead holds 5 messages, and has grown recently.")
+	const what = "Dead-letter queue stops-dead holds 5 messages, and has grown recently."
+	s.root().shows("/", "state bad", what)
+	s.c.Eventually("the same in the status", func() error {
+		list, err := s.admin.Concerns(s.Context())
+		if !slices.ContainsFunc(list, func(c client.Concern) bool { return c.Urgent && c.What == what }) {
+			return fmt.Errorf("got %+v, %v", list, err)
+		}
+		return nil
+	})
+	if list, err := s.user("stops-outsider").client().Admin().Concerns(s.Context()); len(list) > 0 {
+		s.Errorf("a user without permissions gets %+v, %v", list, err)
+	}
 }

@@ -217,14 +217,14 @@ func (p *tab) groups(c *cluster) {
 	p.click("Groups")
 	p.sees(group)
 	p.click(group)
-	p.sees("7 records", "orders/1")
+	p.sees("10 records", "orders/1") // three are in partitions without a commit
 	p.click("Reset offsets")
 	p.choose("Reset to", "an offset")
-	p.fill("Time, offset or number", "5")
+	p.fill("Time, offset or number", "1@5")
 	p.click("Preview")
 	p.sees("skips 3")
 	p.click("Reset offsets")
-	p.sees("4 records")
+	p.sees("7 records")
 	if got, err := c.admin.FetchOffsets(c.t.Context(), group); err != nil || got["orders"][1].At != 5 {
 		c.t.Errorf("offsets: %+v, %v", got, err)
 	}

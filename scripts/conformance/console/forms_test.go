@@ -13,13 +13,14 @@ func TestForms(t *testing.T) {
 	browser := chromium(t)
 	c := start(t)
 	p := open(t, browser, c.MetricsAddr(0))
+	p.setZone("Europe/Berlin")
 	for _, part := range []struct {
 		name string
 		do   func(*tab, *cluster)
 	}{
 		{"topics", (*tab).topicForms}, {"brokers", (*tab).brokerForms}, {"records", (*tab).recordForms},
 		{"queues", (*tab).queueForms}, {"resets", (*tab).resetForms}, {"schemas", (*tab).schemaForm},
-		{"mirrors", (*tab).mirrorForms}, {"questions", (*tab).questionForms},
+		{"mirrors", (*tab).mirrorForms}, {"questions", (*tab).questionForms}, {"replay", (*tab).replayForms},
 	} {
 		t.Run(part.name, func(t *testing.T) {
 			p.t, c.t = t, t
@@ -139,6 +140,10 @@ func (p *tab) recordForms(c *cluster) {
 
 func (p *tab) queueForms(c *cluster) {
 	p.previewAction("add-acls", "Principal", "User:eve", "Operations", "read", "Topic, queue or exchange", "billing:eu")
+	p.seesRow("User:eve", "billing:eu")
+	p.lacks("matches nothing", "billing_-3aeu")
+	p.click("The name is a prefix")
+	p.preview()
 	p.sees("matches nothing: write billing_-3aeu")
 
 	p.previewAction("create-queue", "Queue", "jobs", "Lock duration", "soon")
@@ -146,6 +151,10 @@ func (p *tab) queueForms(c *cluster) {
 	p.preview("Lock duration", "10m")
 	p.follow("Create")
 	c.awaitSetting("jobs", "queue.lock.ms", "600000")
+	p.previewAction("alter-topic", "Topic", "jobs", "Settings", "queue.dead.letter.topic=billing:eu")
+	p.seesRow("jobs.dead", "billing:eu")
+	p.follow("Apply changes")
+	c.awaitSetting("jobs", "queue.dead.letter.topic", "billing_-3aeu")
 
 	p.previewAction("redrive", "Queue", "jobs.dead", "Destination", "jobs", "Further allowed", "a")
 	p.isRefused("has no effect with a destination")

@@ -24,6 +24,20 @@ func Source(d *api.Delivery) string {
 	return string(name)
 }
 
+// Reason returns why a dead letter claims to have failed, or "" if the message gives no reason.
+func Reason(d *api.Delivery) string {
+	if m := amqpLetter(d); m != nil {
+		death := m.Headers[mq.DeathHeader].([]any)[0].(mq.Table) // amqpLetter has found a queue in it
+		reason, _ := death["reason"].(string)
+		return reason
+	}
+	reason, found := d.Header(api.DeadHeaders + "reason")
+	if !found {
+		reason, _ = d.Header(api.ShareDeadHeaders + "message")
+	}
+	return string(reason)
+}
+
 // SourceError means that a dead letter may be forged. The caller can add Topic to RedriveRequest.Allowed.
 type SourceError struct{ Topic string }
 

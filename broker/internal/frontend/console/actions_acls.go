@@ -62,6 +62,9 @@ func aclCommand(verb string, a api.ACL) string {
 		return "# no command: the CLI has no flag for the resource type " + a.Type.String()
 	}
 	words := []string{"acl", verb, "--principal", a.Principal, "--operation", a.Operation.String(), "--" + a.Type.String()}
+	if verb == "add" { // a deletion needs the exact name
+		a.Name = aclName(a)
+	}
 	if a.Type != api.ResourceCluster {
 		words = append(words, a.Name)
 	}
@@ -111,6 +114,9 @@ func (f form) newACLs() (acls []api.ACL, _ error) {
 		if resource.Value == api.ResourceCluster.String() {
 			name = api.ClusterName
 		}
+		if resource.Value == api.ResourceTopic.String() {
+			name = input.ACLTopic(name, f.isChecked("prefixed"))
+		}
 		for operation := range strings.SplitSeq(f["operation"], ",") {
 			a, err := f.acl(strings.TrimSpace(operation), resource.Value, name)
 			if err != nil {
@@ -145,7 +151,7 @@ func planAddACLs(ctx context.Context, b Broker, f form) (plan, error) {
 		f.switches("cluster", "prefixed", "deny"))
 	p := plan{Text: "Adds " + plural(len(acls), "ACL") + ".", table: aclTable(acls), Nothing: len(acls) == 0,
 		Command: command(words...)}
-	if warning := input.ACLTopicWarning(f["topic"]); warning != "" {
+	if warning := input.ACLTopicWarning(f["topic"]); warning != "" && f.isChecked("prefixed") {
 		p.Notes = []string{warning}
 	}
 	return p, err

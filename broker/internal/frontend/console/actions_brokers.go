@@ -64,7 +64,7 @@ func planRebalance(ctx context.Context, b Broker, _ form) (plan, error) {
 		Nothing: len(r.Moves) == 0 && r.LeaderTransfers == 0,
 	}
 	for _, m := range r.Moves {
-		p.row(fmt.Sprintf("%s/%d", m.Topic, m.Partition), strconv.Itoa(int(m.From)), strconv.Itoa(int(m.To)))
+		p.row(placeOf(m.Topic, m.Partition), strconv.Itoa(int(m.From)), strconv.Itoa(int(m.To)))
 	}
 	return p, nil
 }
@@ -179,7 +179,7 @@ func planElect(ctx context.Context, b Broker, _ form) (plan, error) {
 		for _, one := range t.Partitions {
 			if one.Leader != api.NoBroker && one.Leader != one.Replicas[0] {
 				astray++
-				p.row(fmt.Sprintf("%s/%d", t.Name, one.Partition), strconv.Itoa(int(one.Leader)),
+				p.row(placeOf(t.Name, one.Partition), strconv.Itoa(int(one.Leader)),
 					strconv.Itoa(int(one.Replicas[0])))
 			}
 		}

@@ -9,23 +9,26 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/proto/replay"
 )
 
 var groupActions = []action{
 	{
 		Name: "reset-offsets", Group: "Groups", Title: "Reset a group's offsets", Button: "Reset offsets",
 		Does: "group reset-offsets", plan: planReset, run: runReset,
-		About: "Skips or replays records. Stop the group's members first.",
+		About: "Skips or replays records. A preview works at any time, but a reset needs a group without members.",
 		Fields: []field{
 			groupField,
 			{Name: "topic", Label: "Topic", Kind: "text", Optional: true, Hint: "Empty: all topics with committed offsets."},
+			{Name: "partition", Label: "Partition", Kind: "number", Optional: true, Hint: "Empty: all partitions."},
 			{Name: "to", Label: "Reset to", Kind: "choice",
 				Options: []option{{"earliest", "the oldest record"}, {"latest", "the end"}, {"time", "a time"},
-					{"offset", "an offset"}, {"shift", "shift by a number of records (negative: backwards)"}}},
+					{"offset", "an offset or position"}, {"shift", "shift by a number of records (negative: backwards)"}}},
 			{Name: "at", Label: "Time, offset or number", Kind: "text", Optional: true,
-				Hint: "A time such as 2026-01-31T15:04:05Z."},
+				Hint: "Such as 2026-01-31 15:04 +01:00, or the position 2@5. To skip one record, shift by 1."},
 		},
 	},
+	removeMemberAction,
 	{
 		Name: "delete-group", Group: "Groups", Title: "Delete a group", Button: "Delete group", Danger: true,
 		Does: "group delete", plan: planDeleteGroup, run: runDeleteGroup,
@@ -34,14 +37,20 @@ var groupActions = []action{
 	},
 }
 
-func (f form) reset(dry bool) (req api.ResetOffsetsRequest, words []string, err error) {
+func (f form) reset(ctx context.Context, b Broker, dry bool) (req api.ResetOffsetsRequest, words []string, err error) {
 	req = api.ResetOffsetsRequest{Group: f["group"], DryRun: dry}
-	words = []string{"group", "reset-offsets", f["group"]}
-	if f["topic"] != "" {
-		req.Topics = []string{f["topic"]}
-		words = append(words, "--topics", f["topic"])
+	to, at, partition := f["to"], f["at"], f["partition"]
+	if to == "offset" {
+		at, partition, err = takePosition(at, partition)
+		if err != nil {
+			return req, nil, err
+		}
 	}
-	to := f["to"]
+	flags, err := narrowReset(ctx, b, &req, f["topic"], partition)
+	if err != nil {
+		return req, nil, err
+	}
+	words = append([]string{"group", "reset-offsets", f["group"]}, flags...)
 	switch to {
 	case "earliest":
 		req.Kind = api.ResetEarliest
@@ -50,24 +59,60 @@ func (f form) reset(dry bool) (req api.ResetOffsetsRequest, words []string, err 
 	case "time":
 		req.Kind = api.ResetTimestamp
 		req.Value, err = parseTime(f["at"])
-		to += ":" + f["at"]
+		to += ":" + at
 	case "offset", "shift":
 		req.Kind = api.ResetOffset
 		if to == "shift" {
 			req.Kind = api.ResetShift
 		}
-		if req.Value, err = strconv.ParseInt(f["at"], 10, 64); err != nil {
+		if req.Value, err = strconv.ParseInt(at, 10, 64); err != nil {
 			err = api.Errorf(api.CodeInvalidRequest, "%q is not a number", f["at"])
 		}
-		to += ":" + f["at"]
+		to += ":" + at
 	default:
 		err = api.Errorf(api.CodeInvalidRequest, "a reset target is required")
 	}
 	return req, append(words, "--to", to, "--execute"), err
 }
 
+// narrowReset limits a reset to a topic and a partition, and returns the flags that do the same. Both may be empty.
+func narrowReset(
+	ctx context.Context, b Broker, req *api.ResetOffsetsRequest, topic, partition string,
+) (flags []string, err error) {
+	if topic == "" && partition != "" {
+		topic, err = onlyTopicOf(ctx, b, req.Group)
+	}
+	if topic == "" {
+		return nil, err
+	}
+	req.Topics, flags = []string{topic}, []string{"--topics", shownInList(topic)}
+	if partition == "" {
+		return flags, nil
+	}
+	d, err := b.DescribeTopic(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	number, err := partitionFor(partition, "", nil, int32(len(d.Partitions)))
+	req.Partitions = []api.TopicPartition{{Topic: topic, Partition: number}}
+	return append(flags, "--partitions", strconv.Itoa(int(number))), err
+}
+
+func onlyTopicOf(ctx context.Context, b Broker, group string) (string, error) {
+	d, err := b.DescribeGroup(ctx, group)
+	if err != nil {
+		return "", err
+	}
+	differs := func(o api.GroupOffset) bool { return o.Topic != d.Offsets[0].Topic }
+	if len(d.Offsets) == 0 || slices.ContainsFunc(d.Offsets, differs) {
+		return "", api.Errorf(api.CodeInvalidRequest, "name the partition's topic: group %q does not read exactly one",
+			group)
+	}
+	return d.Offsets[0].Topic, nil
+}
+
 func planReset(ctx context.Context, b Broker, f form) (plan, error) {
-	req, words, err := f.reset(true)
+	req, words, err := f.reset(ctx, b, true)
 	if err != nil {
 		return plan{}, err
 	}
@@ -91,7 +136,15 @@ func planReset(ctx context.Context, b Broker, f form) (plan, error) {
 		default:
 			effect = "stays"
 		}
-		p.row(fmt.Sprintf("%s/%d", r.Topic, r.Partition), from, strconv.FormatInt(int64(r.To), 10), effect)
+		p.row(placeOf(r.Topic, r.Partition), from, strconv.FormatInt(int64(r.To), 10), effect)
+	}
+	soughtMs := int64(replay.NoTime)
+	if req.Kind == api.ResetTimestamp {
+		soughtMs = req.Value
+	}
+	p.addLandings(ctx, b, resets, soughtMs)
+	if d, err := b.DescribeGroup(ctx, req.Group); err == nil { // a reset can also create the group
+		p.noteMembers(&d)
 	}
 	p.Nothing = len(resets) == 0
 	p.Text = fmt.Sprintf("Group %s skips %s and reads %s again.", f["group"], plural(skipped, "record"),
@@ -115,7 +168,7 @@ func (f gapFinder) find(ctx context.Context, b Broker, tp api.TopicPartition) re
 }
 
 func runReset(ctx context.Context, b Broker, f form) (string, error) {
-	req, _, err := f.reset(false)
+	req, _, err := f.reset(ctx, b, false)
 	if err != nil {
 		return "", err
 	}
@@ -132,6 +185,7 @@ func planDeleteGroup(ctx context.Context, b Broker, f form) (plan, error) {
 		return plan{}, api.Errorf(api.CodeGroupNotEmpty, "group %q has %s: stop them first", f["group"],
 			plural(len(d.Members), "member"))
 	}
+	d.Offsets = slices.DeleteFunc(d.Offsets, func(o api.GroupOffset) bool { return o.Offset < 0 })
 	state := []string{d.Group}
 	for _, o := range d.Offsets {
 		state = append(state, fmt.Sprint(o.Topic, "/", o.Partition, "@", o.Offset))

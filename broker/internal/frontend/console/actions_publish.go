@@ -21,6 +21,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	decisions "github.com/flotilla-log/flotilla/broker/internal/ops/explain"
 	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
 const (
@@ -207,7 +208,7 @@ func planPublishToTopic(ctx context.Context, b Broker, f form) (plan, error) {
 		words = append(words, "--empty-as-null")
 		p.Notes = []string{"In a compacted topic, a null value deletes the key's earlier records."}
 	}
-	p.Command = command(append(words, "--", f["topic"])...)
+	p.Command = command(append(words, "--", topicname.Shown(f["topic"]))...)
 	p.Notes = append(p.Notes, "The command reads the value from standard input, and makes a record of each line.")
 	return p, requirePermission(ctx, b, api.OpWrite, api.ResourceTopic, f["topic"])
 }
@@ -242,7 +243,7 @@ func planPublishToQueue(ctx context.Context, b Broker, f form) (plan, error) {
 	_, err = b.DescribeQueue(ctx, f["queue"])
 	p := planShowingMessage("Sends this message to queue "+f["queue"]+". A worker will process it.", m)
 	p.Command = commandLine(slices.Concat([]string{"flotilla", "queue", "send"}, messageFlags(f, m),
-		[]string{"--", f["queue"], shownValue(m)})...)
+		[]string{"--", topicname.Shown(f["queue"]), shownValue(m)})...)
 	return p, err
 }
 

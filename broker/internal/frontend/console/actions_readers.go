@@ -8,6 +8,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/readers"
+	"github.com/flotilla-log/flotilla/proto/replay"
 )
 
 var (
@@ -31,7 +32,7 @@ var readerActions = []action{
 		Fields: []field{topicField, readerKindField, readerField,
 			{Name: "to", Label: "Reset to", Kind: "choice",
 				Options: []option{{"earliest", "the oldest message"}, {"latest", "the end"}, {"time", "a time"}}},
-			{Name: "at", Label: "Time", Kind: "text", Optional: true, Hint: "Such as 2026-01-31T15:04:05Z, or -1h."}},
+			{Name: "at", Label: "Time", Kind: "text", Optional: true, Hint: "Such as 2026-01-31 15:04 +01:00, or -1h."}},
 	},
 	{
 		Name: "pause-reader", Group: "Readers", Title: "Pause a reader", Button: "Pause",
@@ -94,7 +95,7 @@ func (f form) alterReader(ctx context.Context, b Broker, a readers.Action) (read
 }
 
 func readerCommand(req readers.AlterRequest, flags ...string) string {
-	return topicCommand(string(req.Action)+"-reader", []string{req.Topic, req.Name},
+	return topicCommand(string(req.Action)+"-reader", shownNames(req.Topic, req.Kind, req.Name),
 		append([]string{"--kind", string(req.Kind)}, flags...)...)
 }
 
@@ -108,16 +109,20 @@ func planResetReader(ctx context.Context, b Broker, f form) (plan, error) {
 	if err != nil {
 		return plan{}, err
 	}
-	to := f["to"]
+	to, soughtMs := f["to"], int64(replay.NoTime)
 	if to == "time" {
 		to += ":" + f["at"]
+		soughtMs = req.To.Timestamp
 	}
 	p := plan{table: table{Heads: []string{"Partition", "Now", "Then", "Effect"}},
 		Command: readerCommand(req, "--to", to, "--execute")}
 	var skipped, repeated int64
 	gaps := gapFinder{}
+	var resets []api.OffsetReset
 	for _, m := range altered.Moves {
-		skips := gaps.find(ctx, b, api.TopicPartition{Topic: req.Topic, Partition: m.Partition})
+		tp := api.TopicPartition{Topic: req.Topic, Partition: m.Partition}
+		resets = append(resets, api.OffsetReset{TopicPartition: tp, From: m.From, To: m.To})
+		skips := gaps.find(ctx, b, tp)
 		from, effect := strconv.FormatInt(int64(m.From), 10), "stays"
 		switch {
 		case m.From < 0:
@@ -131,6 +136,7 @@ func planResetReader(ctx context.Context, b Broker, f form) (plan, error) {
 		}
 		p.row(strconv.Itoa(int(m.Partition)), from, strconv.FormatInt(int64(m.To), 10), effect)
 	}
+	p.addLandings(ctx, b, resets, soughtMs)
 	p.Text = fmt.Sprintf("The %s %s skips up to %s and gets %s again.", r.Kind.Title(), r.Name, plural(skipped, "message"),
 		countOf(repeated))
 	return p, nil

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/input"
 )
 
 var topicActions = []action{
@@ -118,9 +119,9 @@ func planAlter(ctx context.Context, b Broker, f form) (plan, error) {
 	for _, s := range before.Settings {
 		// Setting the default's value is a change too: the topic no longer follows the default.
 		if v, ok := set[s.Key]; ok && (v != s.Value || s.Source != api.SourceTopic) {
-			p.row(s.Key, s.Value, v)
+			p.row(s.Key, input.ShownSetting(s.Key, s.Value), input.ShownSetting(s.Key, v))
 		} else if slices.Contains(unset, s.Key) && s.Source == api.SourceTopic {
-			p.row(s.Key, s.Value, "the default")
+			p.row(s.Key, input.ShownSetting(s.Key, s.Value), "the default")
 		}
 		delete(set, s.Key)
 	}

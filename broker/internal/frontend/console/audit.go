@@ -8,8 +8,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
-// performed describes an action that publishes a message. The audit log leaves out the calls that such an action makes,
-// because clients make them all the time.
+// performed describes an action that publishes a message or removes a member. The audit log leaves out the calls that
+// such an action makes, because clients make them all the time.
 type performed struct {
 	action string
 	// kind and name are those of the destination, and vhost is its virtual host, if it has one.

@@ -77,7 +77,7 @@ func (b blockers) troubles(offsets []api.GroupOffset) (list []trouble) {
 			continue
 		}
 		list[place].Where = append(list[place].Where,
-			fmt.Sprintf("%s/%d (last stable offset %d)", offsets[i].Topic, t.Partition, t.First))
+			fmt.Sprintf("%s (last stable offset %d)", placeOf(offsets[i].Topic, t.Partition), t.First))
 	}
 	return list
 }

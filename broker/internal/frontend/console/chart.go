@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/admin/overview"
 )
 
 // chart is a line of the last minutes, up to an hour. It is drawn as SVG without styles or scripts of its own.
@@ -105,36 +106,17 @@ type history []api.Series
 
 // sum adds up the series of a measure, aligned at their newest points. which chooses the series; nil: all.
 func (h history) sum(m api.Measure, which func(*api.Series) bool) []int64 {
-	return h.fold(m, which, func(a, b int64) int64 { return a + b })
+	return overview.Sum(h, m, which)
 }
 
 // most is the largest of the series at each point.
 func (h history) most(m api.Measure, which func(*api.Series) bool) []int64 {
-	return h.fold(m, which, func(a, b int64) int64 { return max(a, b) })
+	return overview.Most(h, m, which)
 }
 
-func (h history) fold(m api.Measure, which func(*api.Series) bool, f func(a, b int64) int64) []int64 {
-	var out []int64
-	for i := range h {
-		s := &h[i]
-		if s.Measure != m || which != nil && !which(s) {
-			continue
-		}
-		if more := len(s.Points) - len(out); more > 0 {
-			out = append(make([]int64, more), out...)
-		}
-		for j, v := range s.Points {
-			at := len(out) - len(s.Points) + j
-			out[at] = f(out[at], v)
-		}
-	}
-	return out
-}
+func last(points []int64) int64 { return overview.Last(points) }
 
-// last is the newest point; 0 if there is none.
-func last(points []int64) int64 {
-	if len(points) == 0 {
-		return 0
-	}
-	return points[len(points)-1]
+// endingAt replaces the newest sample, which is some seconds old, with the figure that the rest of the page shows.
+func endingAt(points []int64, now int64) []int64 {
+	return append(slices.Clone(points[:max(len(points)-1, 0)]), now)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/admin/overview"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
@@ -17,10 +18,7 @@ type clusterView struct {
 	OfTenant    bool
 
 	api.ClusterStatus
-	Summary  string
-	Troubles []trouble
-	Concerns []concern
-	Notes    []trouble // what goes on by itself
+	Findings findings
 	Charts   []chart
 	Racks    []rack
 	Storage  storageView
@@ -46,10 +44,12 @@ type brokerCard struct {
 	Emptied             bool // or being emptied
 	State               string
 	Good                bool
-	In, Out             int64 // bytes/s
 	DiskFree, DiskTotal int64
 	DiskUsed            int64
 }
+
+// DiskPercent is the used share of the disk.
+func (c brokerCard) DiskPercent() int64 { return 100 * c.DiskUsed / max(c.DiskTotal, 1) }
 
 var brokerStates = map[api.BrokerState]string{
 	api.BrokerAlive: "online", api.BrokerFailed: "unreachable", api.BrokerLeft: "stopped",
@@ -80,14 +80,9 @@ func clusterPage(q *request) (any, string, error) {
 		mirrors = q.mirrors(ctx)
 		return nil
 	})
-	var ofGroups, ofQueues []concern
-	var queueNotes []trouble
+	var concerns []overview.Concern
 	g.Go(func() error {
-		ofGroups = q.groupConcerns(ctx)
-		return nil
-	})
-	g.Go(func() error {
-		ofQueues, queueNotes = q.queueConcerns(ctx)
+		concerns = overview.Concerns(ctx, whole(q.broker))
 		return nil
 	})
 	if err := g.Wait(); err != nil {
@@ -108,27 +103,8 @@ func clusterPage(q *request) (any, string, error) {
 		v.Charts = v.Charts[:2] // the others are not recorded by tenant
 	}
 	v.Racks = racksOf(&st, h)
-	v.Troubles, v.Notes = explain(&st)
-	v.Troubles = append(v.Troubles, fullDisks(v.Racks)...)
-	v.Summary = summary(&st, len(v.Troubles))
-	v.Concerns = slices.Concat(ofGroups, ofQueues)
-	v.Notes = append(v.Notes, queueNotes...)
-	if len(v.Troubles) == 0 {
-		v.Summary += concernsClause(len(v.Concerns))
-	}
+	v.Findings = findingsOf(&st, concerns)
 	return v, "", nil
-}
-
-func summary(st *api.ClusterStatus, troubles int) string {
-	switch {
-	case troubles == 1:
-		return "1 problem needs attention"
-	case troubles > 1:
-		return fmt.Sprintf("%d problems need attention", troubles)
-	case len(st.Brokers) == 1:
-		return "The broker is healthy"
-	}
-	return fmt.Sprintf("All %d brokers are healthy", len(st.Brokers))
 }
 
 func racksOf(st *api.ClusterStatus, h history) []rack {
@@ -139,8 +115,8 @@ func racksOf(st *api.ClusterStatus, h history) []rack {
 		}
 		card := brokerCard{
 			BrokerStatus: b, Self: b.ID == st.Self, State: brokerStates[b.State], Good: b.State == api.BrokerAlive,
-			Emptied: b.State == api.BrokerDraining || b.State == api.BrokerDrained,
-			In:      of(api.ProducedBytes), Out: of(api.ConsumedBytes), DiskFree: of(api.DiskFree), DiskTotal: of(api.DiskTotal),
+			Emptied:  b.State == api.BrokerDraining || b.State == api.BrokerDrained,
+			DiskFree: of(api.DiskFree), DiskTotal: of(api.DiskTotal),
 		}
 		if card.Good && isSetAside(st, b.ID) {
 			card.State, card.Good = "set aside", false
@@ -161,22 +137,6 @@ func isSetAside(st *api.ClusterStatus, id api.BrokerID) bool {
 	return slices.ContainsFunc(st.Problems, func(p api.PartitionProblem) bool {
 		return strings.HasPrefix(p.Problem, fmt.Sprintf("broker %d is set aside", id))
 	})
-}
-
-// fullDisks warns before producers are refused.
-func fullDisks(racks []rack) (out []trouble) {
-	for _, r := range racks {
-		for _, b := range r.Brokers {
-			if b.DiskTotal > 0 && b.DiskFree < b.DiskTotal/20 {
-				out = append(out, trouble{
-					What: fmt.Sprintf("The disk of broker %d is almost full: only %s is free.", b.ID, bytesOf(b.DiskFree)),
-					Next: "Shorten the retention of large topics (retention.ms, retention.bytes), delete what is not needed, " +
-						"or add a broker and rebalance. Producers are refused before the disk is full, and reads continue.",
-				})
-			}
-		}
-	}
-	return out
 }
 
 // explain puts a cluster's problems into words that say what to do.
@@ -236,7 +196,7 @@ func explain(st *api.ClusterStatus) (troubles, notes []trouble) {
 			continue
 		}
 		if len(t.Where) < 5 {
-			t.Where = append(t.Where, fmt.Sprintf("%s/%d", p.Topic, p.Partition))
+			t.Where = append(t.Where, placeOf(p.Topic, p.Partition))
 		} else {
 			t.More++
 		}

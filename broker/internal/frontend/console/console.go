@@ -141,6 +141,7 @@ func New(opts Options) *Console {
 	for _, p := range pages {
 		mux.Handle("GET "+p.path, c.page(p))
 	}
+	mux.HandleFunc("GET /export", c.export)
 	mux.HandleFunc("POST /preview", c.withForm(c.preview))
 	if opts.Mode == Full {
 		mux.HandleFunc("POST /produce", c.changing(produce))

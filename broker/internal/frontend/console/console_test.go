@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/admin/overview"
 )
 
 func TestContent(t *testing.T) {
@@ -67,7 +68,7 @@ func TestQuietMembers(t *testing.T) {
 		{ago(time.Hour), -1, api.LagTimeUnknown, api.LagTimeUnknown},
 	} {
 		o := api.GroupOffset{LagTime: c.lag, OffsetCommit: api.OffsetCommit{CommitTime: c.commit}}
-		if got := quietFor(&api.GroupMember{Since: c.since}, &o, now); got != c.want {
+		if got := overview.QuietFor(&api.GroupMember{Since: c.since}, &o, now); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}

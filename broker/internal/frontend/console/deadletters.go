@@ -12,6 +12,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/admin/queueadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/proto/topicname"
 	parseunits "github.com/flotilla-log/flotilla/proto/units"
 )
 
@@ -79,7 +80,7 @@ func (f form) redrive() (req queueadmin.RedriveRequest, words []string, _ error)
 	req = queueadmin.RedriveRequest{From: api.QueueRef{Queue: f["queue"]}, To: f["to"]}
 	words = []string{"queue", "redrive", f["queue"]}
 	if req.To != "" {
-		words = append(words, "--to", req.To)
+		words = append(words, "--to", topicname.Shown(req.To))
 	}
 	items := func(name string) []string { return strings.Fields(strings.ReplaceAll(f[name], ",", " ")) }
 	for _, text := range items("messages") {

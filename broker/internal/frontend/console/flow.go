@@ -14,6 +14,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq/mqadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/readers"
 	"github.com/flotilla-log/flotilla/broker/rate"
+	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
 // flowView is the page that shows how messages enter and leave a topic.
@@ -59,7 +60,7 @@ func flowPage(q *request) (any, string, error) {
 	facts := &flowFacts{topic: d}
 	missing := facts.gather(q)
 	return &flowView{flowGraph: drawFlow(facts), Topic: name, Queue: facts.isQueue(), Missing: missing,
-		Command: command("topic", "readers", name)}, "Flow of " + name, nil
+		Command: command("topic", "readers", name)}, "Flow of " + topicname.Shown(name), nil
 }
 
 // gather asks for all parts at once, and returns a sentence for each that is missing.
@@ -162,8 +163,8 @@ func (f *flowFacts) inflow() (perSecond float64) {
 func drawFlow(facts *flowFacts) *flowGraph {
 	b := &flowBuilder{flowFacts: facts, inbound: map[string]*flowNode{}}
 	name, in := facts.topic.Name, facts.inflow()
-	center := flowNode{Kind: "topic", Name: name, Link: link("/topic", "name", name), Class: "center", active: in > 0,
-		Detail: flowRate(in) + " in · " + plural(len(facts.topic.Partitions), "partition")}
+	center := flowNode{Kind: "topic", Name: topicname.Shown(name), Link: link("/topic", "name", name), Class: "center",
+		active: in > 0, Detail: flowRate(in) + " in · " + plural(len(facts.topic.Partitions), "partition")}
 	if facts.isQueue() {
 		center.Kind, center.Link = "queue", link("/queue", "name", name)
 	}
@@ -212,7 +213,7 @@ func (b *flowBuilder) addDeadLetterSources() {
 		case e.Topic == "":
 			n.Link = link("/readers", "find", e.Name)
 		case e.Topic != e.Name:
-			n.Detail = "of " + e.Topic
+			n.Detail = "of " + topicname.Shown(e.Topic)
 		}
 		from, _ := b.add(group, e.Topic+" "+string(e.Kind), n, "/queues")
 		from.connect(b.center, "", true)
@@ -230,7 +231,7 @@ func (b *flowBuilder) addReaders(routes *flowRoutes) {
 		n, _ := b.add(group, string(r.Kind), b.readerNode(r), all)
 		b.center.connect(n, "", false)
 		if r.DeadLetter != "" {
-			n.connect(b.addTarget(n.column+1, r.DeadLetter, r.DeadLetter), "", true)
+			n.connect(b.addTarget(n.column+1, topicname.Shown(r.DeadLetter), r.DeadLetter), "", true)
 		}
 		if i := slices.IndexFunc(routes.own, r.isQueue); i >= 0 {
 			b.addDeadLetterExchange(routes, n, routes.own[i])

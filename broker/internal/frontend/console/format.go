@@ -11,7 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/input"
 	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
@@ -20,7 +23,8 @@ var functions = template.FuncMap{
 	"bytes": bytesOf, "count": func(n any) string { return countOf(integerOf(n)) }, "duration": durationOf,
 	"time": timeOf, "age": ageOf, "host": hostOfMember, "version": func() string { return version },
 	"plural": func(n any, noun string) string { return plural(integerOf(n), noun) },
-	"link":   link, "join": joinIDs, "dict": dict, "shown": topicname.Shown,
+	"link":   link, "join": joinIDs, "dict": dict, "shown": topicname.Shown, "setting": input.ShownSetting,
+	"millis": millisOf,
 }
 
 // countOf writes 1234567 as 1,234,567; what is not known is a dash.
@@ -36,23 +40,12 @@ func countOf[T ~int | ~int32 | ~int64](v T) string {
 	return s
 }
 
+// bytesOf uses the units of the command line.
 func bytesOf(n int64) string {
 	if n < 0 {
 		return "–"
 	}
-	if n < 1000 {
-		return strconv.FormatInt(n, 10) + " B"
-	}
-	v := float64(n)
-	for _, unit := range []string{"kB", "MB", "GB", "TB", "PB", "EB"} {
-		if v /= 1000; v < 999.5 {
-			if v < 9.95 {
-				return strconv.FormatFloat(v, 'f', 1, 64) + " " + unit
-			}
-			return strconv.FormatFloat(v, 'f', 0, 64) + " " + unit
-		}
-	}
-	return "much"
+	return humanize.IBytes(uint64(n))
 }
 
 // durationOf writes at most the two largest units.
@@ -83,12 +76,23 @@ func units(n int, unit string, m int, smaller string) string {
 	return fmt.Sprintf("%d %s %d %s", n, unit, m, smaller)
 }
 
-// timeOf writes Unix milliseconds in UTC. The page's script shows the time of the reader's place beside it.
+// timeOf writes Unix milliseconds so that parseTime reads the same instant: in UTC, or after the year 9999 as the
+// number. The page's script converts the date to the browser's zone.
 func timeOf(ms int64) string {
-	if ms < 0 {
+	t := time.UnixMilli(ms).UTC()
+	switch {
+	case ms < 0:
 		return "–"
+	case t.Year() > 9999:
+		return strconv.FormatInt(ms, 10)
 	}
-	return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z")
+	return t.Format("2006-01-02T15:04:05.000Z")
+}
+
+// millisOf reverses timeOf. It returns 0 for any other text.
+func millisOf(text string) int64 {
+	ms, _ := parseTime(text)
+	return ms
 }
 
 // ageOf writes the time that has passed since Unix milliseconds, in whole seconds.

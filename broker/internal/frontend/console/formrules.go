@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	typed "github.com/flotilla-log/flotilla/proto/units"
 )
 
 // fieldRule says when the other fields of a form leave one without an effect.
@@ -43,9 +42,9 @@ func (a *action) refuseUnused(f form) error {
 	return api.Errorf(api.CodeInvalidRequest, "the field %q has no effect %s", a.Fields[i].Label, rule.reason)
 }
 
-// timeNotes warns of a reset to a time that seems to be in the wrong unit, as the command line does.
+// timeNotes warns of a reset to a time that has no zone, or seems to be in the wrong unit.
 func (f form) timeNotes() []string {
-	if warning := typed.TimeWarning(f["at"]); f["to"] == "time" && warning != "" {
+	if warning := timeWarning(f["at"]); f["to"] == "time" && warning != "" {
 		return []string{warning + "."}
 	}
 	return nil

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/proto/topicname"
+	"github.com/flotilla-log/flotilla/broker/internal/admin/overview"
 )
 
 type groupsView struct {
@@ -23,9 +23,6 @@ type groupRow struct {
 	Trend trend
 	Chart chart
 }
-
-// trendPoints is how far back a trend looks: two minutes.
-const trendPoints = int(2 * time.Minute / api.HistoryStep)
 
 // trend says whether a group catches up.
 type trend struct {
@@ -43,11 +40,9 @@ func trendOf(lag []int64, behind time.Duration) trend {
 	if behind < keepsUp {
 		return trend{"keeping up", false}
 	}
-	recent := lag[max(0, len(lag)-trendPoints):]
-	now, minutes := last(lag), (time.Duration(len(recent)-1) * api.HistoryStep).Minutes()
-	perMinute := float64(now-recent[0]) / minutes
-	switch {
-	case perMinute > max(1, float64(now)/100):
+	now := last(lag)
+	switch perMinute, grows := overview.Growth(lag); {
+	case grows:
 		return trend{fmt.Sprintf("grows by %s a minute", countOf(int64(perMinute))), true}
 	case perMinute < 0 && -perMinute*60*24*7 > float64(now):
 		left := (time.Duration(float64(now)/-perMinute*60) * time.Second).Truncate(time.Second) + time.Second
@@ -120,15 +115,6 @@ type memberRow struct {
 	Time time.Duration
 }
 
-// stuckAfter is how long a member may commit nothing while records wait for it.
-const stuckAfter = time.Minute
-
-// quietFor is how long records of a partition have waited for a member that committed nothing. What was before it had
-// the partition does not count.
-func quietFor(m *api.GroupMember, o *api.GroupOffset, now time.Time) time.Duration {
-	return min(o.LagTime, now.Sub(time.UnixMilli(o.CommitTime)), now.Sub(m.Since))
-}
-
 func groupPage(q *request) (any, string, error) {
 	name := q.FormValue("name")
 	d, err := q.broker.DescribeGroup(q.Context(), name)
@@ -141,10 +127,7 @@ func groupPage(q *request) (any, string, error) {
 		return nil, name, err
 	}
 	h := history(series)
-	lag := h.sum(api.Lag, nil)
 	v := &groupView{GroupDescription: d, Command: command("group", "describe", name)}
-	v.Charts = []chart{newChart("Lag in records", lag, countOf[int64]),
-		newChart("Lag in time", h.most(api.LagTime, nil), milliseconds)}
 	byMember := map[string]*memberRow{}
 	for _, m := range d.Members {
 		v.Members = append(v.Members, memberRow{GroupMember: m})
@@ -155,14 +138,14 @@ func groupPage(q *request) (any, string, error) {
 	stuck, blocked := map[string]*trouble{}, blockersOf(q, d.Offsets)
 	v.Stuck = blocked.troubles(d.Offsets)
 	for _, o := range d.Offsets {
-		v.Lag, v.Time = v.Lag+max(o.Lag, 0), max(v.Time, o.LagTime)
+		v.Lag, v.Time = v.Lag+max(o.Lag, 0), max(v.Time, o.LagTime.Truncate(time.Millisecond))
 		m := byMember[o.MemberID]
 		if m == nil {
 			continue
 		}
 		m.Lag, m.Time = m.Lag+max(o.Lag, 0), max(m.Time, o.LagTime)
-		quiet := quietFor(&m.GroupMember, &o, time.Now())
-		if _, waits := blocked.at(&o); waits || quiet < stuckAfter {
+		quiet := overview.QuietFor(&m.GroupMember, &o, time.Now())
+		if _, waits := blocked.at(&o); waits || quiet < overview.StuckAfter {
 			continue
 		}
 		t := stuck[m.MemberID]
@@ -175,15 +158,18 @@ func groupPage(q *request) (any, string, error) {
 			}
 			stuck[m.MemberID] = t
 		}
-		t.Where = append(t.Where, fmt.Sprintf("%s/%d", topicname.Shown(o.Topic), o.Partition))
+		t.Where = append(t.Where, placeOf(o.Topic, o.Partition))
 	}
+	lag := endingAt(h.sum(api.Lag, nil), v.Lag)
 	v.Trend = trendOf(lag, v.Time)
+	v.Charts = []chart{newChart("Lag in records", lag, countOf[int64]),
+		newChart("Lag in time", endingAt(h.most(api.LagTime, nil), v.Time.Milliseconds()), milliseconds)}
 	for _, m := range v.Members {
 		if t := stuck[m.MemberID]; t != nil {
 			v.Stuck = append(v.Stuck, *t)
 		}
 	}
 	v.Shown, v.Pager = choose(q, d.Offsets,
-		func(o api.GroupOffset) string { return fmt.Sprintf("%s/%d", topicname.Shown(o.Topic), o.Partition) })
+		func(o api.GroupOffset) string { return placeOf(o.Topic, o.Partition) })
 	return v, name, nil
 }

@@ -202,7 +202,10 @@ type plan struct {
 	Command string
 	Nothing bool // there is nothing to do
 	Notes   []string
-	Diff    comparison
+	// Warnings are notes that stand out. Links lead to actions that may have to come first.
+	Warnings []string
+	Links    []anchor
+	Diff     comparison
 	// Refusal says why the action would fail. Unlike an error, it is shown with the rest of the plan.
 	Refusal string
 	// State describes what the action acts on. Unless it is empty, the confirmation plans again, and is refused if the
@@ -216,6 +219,8 @@ type table struct {
 	Heads []string
 	Rows  [][]string
 	More  int // rows that are not shown
+	// TimeColumn has results of timeOf, which the browser shows in its zone. 0: there is no such column.
+	TimeColumn int
 }
 
 const tableRows = 100

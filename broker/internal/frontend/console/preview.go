@@ -91,6 +91,7 @@ func doPage(q *request) (any, string, error) {
 		v.Form[f.Name] = f.clean(q.FormValue(f.Name))
 	}
 	a.storeNames(v.Form)
+	defer v.showNames()
 	if a.now != nil {
 		if v.Now, err = a.now(q.Context(), q.broker); err != nil {
 			return nil, a.Title, err
@@ -119,8 +120,8 @@ func (c *Console) preview(w http.ResponseWriter, q *request) {
 	defer cancel()
 	r := q.Request
 	q.Request = r.WithContext(ctx)
-	p := page{path: "/do", title: "Operate", tab: "/operate", template: "do"}
-	data, title, err := doPage(q)
+	p := page{path: "/do", title: "Operate", tab: "/operate", template: "do", look: doPage}
+	data, title, err := c.budgets.look(ctx, p, q)
 	if title != "" {
 		p.title = title
 	}

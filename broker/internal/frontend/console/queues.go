@@ -45,7 +45,7 @@ func countQueue(ctx context.Context, b Broker, queue api.QueueRef) queueCounts {
 	case c.Oldest.IsZero():
 		return queueCounts{c, -1}
 	}
-	return queueCounts{c, max(0, time.Since(c.Oldest))}
+	return queueCounts{c, max(0, time.Since(c.Oldest).Truncate(time.Millisecond))}
 }
 
 func queuesPage(q *request) (any, string, error) {
@@ -83,6 +83,8 @@ type queueView struct {
 	Topic     string // that has its messages
 	Offline   bool   // the page has no figures
 	Letters   bool   // its messages are dead letters
+	Reasons   bool   // some messages say why they are dead letters
+	Setup     queueSetup
 	Messages  []messageRow
 	Command   string
 }
@@ -93,7 +95,8 @@ type messageRow struct {
 	Timestamp  int64 // Unix ms
 	Key, Value content
 	State      string
-	HeldMs     int64 // when its consumer got it, or 0
+	Reason     string // why it is a dead letter
+	HeldMs     int64  // when its consumer got it, or 0
 	Deliveries int
 	Links      messageLinks
 }
@@ -123,7 +126,7 @@ func queuePage(q *request) (any, string, error) {
 	}
 	v.queueCounts, v.DeadLetters = countQueue(q.Context(), q.broker, d.Ref()), q.deadLettersOf(d.Ref())[0]
 	v.Producers = producersOf(q, d.Ref().Queue)
-	v.History = queueCharts(q, d.Ref())
+	v.History = queueCharts(q, d.Ref(), v.queueCounts)
 	series, err := q.broker.History(q.Context(),
 		api.HistoryRequest{Type: api.ResourceTopic, Name: d.Ref().Queue, Points: api.HistoryPoints})
 	if err != nil {
@@ -139,19 +142,22 @@ func queuePage(q *request) (any, string, error) {
 	decoder := newSchemaDecoder(q, d.Ref().Queue)
 	for _, m := range list {
 		key, value := decoder.record(&m.Record)
+		reason := shortened(queueadmin.Reason(&m), shortRunes)
 		v.Messages = append(v.Messages, messageRow{
 			Partition: m.Partition, Offset: int64(m.Offset), Timestamp: m.Timestamp, Key: key.content(),
 			Value: value.content(),
-			State: stateOf(&m), Deliveries: m.Count,
+			State: stateOf(&m), Deliveries: m.Count, Reason: reason,
 		})
+		v.Reasons = v.Reasons || reason != ""
 		v.Letters = v.Letters || d.Topic == "" && queueadmin.Source(&m) != ""
 	}
+	v.Setup = setupOf(q, &d, list)
 	linkMessages(q, d.Ref(), list, v.Messages)
 	switch {
 	case v.Letters:
 		v.Troubles = append(v.Troubles, trouble{
 			What: "This queue holds dead letters.",
-			Next: "Their headers give the reason. After fixing the cause, redrive them: " +
+			Next: "The list of messages gives the reasons. After fixing the cause, redrive them: " +
 				command("queue", "redrive", name),
 		})
 	case v.Reader.Stops != 0: // workers would not help

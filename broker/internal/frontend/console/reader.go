@@ -51,8 +51,8 @@ func readerPage(q *request) (any, string, error) {
 	if err != nil {
 		return nil, name, err
 	}
-	v := &readerView{readerRow: r, Missing: missing, History: readerCharts(q, topic, r.Kind, name), Own: protocolPageOf(r),
-		Actions: actionsOnReader(r), Command: topicCommand("readers", []string{topic, name})}
+	v := &readerView{readerRow: r, Missing: missing, History: readerCharts(q, r), Own: protocolPageOf(r),
+		Actions: actionsOnReader(r), Command: topicCommand("readers", shownNames(topic, r.Kind, name))}
 	v.Shown, v.Pager = choose(q, positionsOfReader(q, r),
 		func(p readerPosition) string { return strconv.Itoa(int(p.Partition)) })
 	connected, err := clientsOfReader(q, r)
@@ -61,7 +61,7 @@ func readerPage(q *request) (any, string, error) {
 	}
 	v.Connected = connected[:min(len(connected), perPage)]
 	v.MoreConnected = len(connected) - len(v.Connected)
-	return v, name, nil
+	return v, r.Kind.Shown(name), nil
 }
 
 func protocolPageOf(r readerRow) readerAnchor {
@@ -124,14 +124,17 @@ func membersOfReader(q *request, r readerRow) (out []readerClient, _ error) {
 	return out, err
 }
 
-func consumersOfReader(q *request, r readerRow) (out []readerClient, _ error) {
+func consumersOfReader(q *request, r readerRow) ([]readerClient, error) {
 	ctx, admin := q.Context(), mqadmin.Admin{Broker: q.broker.(api.Broker)}
 	d, err := admin.Topology(ctx, "")
 	i := slices.IndexFunc(d.Queues, func(queue mq.Queue) bool { return r.isQueue(&queue) })
 	if err != nil || i < 0 {
 		return nil, err
 	}
-	name := d.Queues[i].Name
+	return consumersOfQueue(ctx, admin, d.Queues[i].Name)
+}
+
+func consumersOfQueue(ctx context.Context, admin mqadmin.Admin, name mq.Name) (out []readerClient, _ error) {
 	statuses, err := admin.Queues(ctx, mq.Scope{VHost: name.VHost, Queue: name.Name})
 	if err != nil || len(statuses) == 0 {
 		return nil, err

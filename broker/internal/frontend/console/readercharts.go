@@ -16,19 +16,25 @@ type readerChartsView struct {
 }
 
 // queueCharts returns the charts of a queue's own workers, or of one of its subscriptions.
-func queueCharts(q *request, of api.QueueRef) readerChartsView {
+func queueCharts(q *request, of api.QueueRef, c queueCounts) readerChartsView {
+	r := readerRow{readers.New(readers.Queue, of.Queue), of.Queue}
+	if c.Ready >= 0 {
+		r.Backlog, r.AgeMs = c.Ready+c.Locked+c.Delayed(), c.Age.Milliseconds()
+	}
 	if of.Subscription == "" {
-		return readerCharts(q, of.Queue, readers.Queue, of.Queue)
+		return readerCharts(q, r)
 	}
 	if !q.permits(api.OpDescribe, api.ResourceTopic, of.Queue) ||
 		!q.permits(api.OpDescribe, api.ResourceGroup, of.Subscription) {
 		return readerChartsView{Missing: "The history requires the describe permission on the topic and on the group."}
 	}
-	return readerCharts(q, of.Queue, readers.Subscription, of.Subscription)
+	r.Kind, r.Name = readers.Subscription, of.Subscription
+	return readerCharts(q, r)
 }
 
 // readerCharts also makes the brokers keep the reader's history for the next hour.
-func readerCharts(q *request, topic string, kind readers.Kind, name string) readerChartsView {
+func readerCharts(q *request, r readerRow) readerChartsView {
+	topic, kind, name := r.Topic, r.Kind, r.Name
 	h, err := readerHistory(q.Context(), q, readers.HistoryRequest{Topic: topic, Kind: kind, Name: name,
 		Points: api.HistoryPoints})
 	if err != nil {
@@ -42,10 +48,10 @@ func readerCharts(q *request, topic string, kind readers.Kind, name string) read
 	if kind == readers.ConsumerGroup {
 		acks = "Committed"
 	}
-	line := topicCommand("reader-history", []string{topic, name}, "--kind", string(kind))
+	line := topicCommand("reader-history", shownNames(topic, kind, name), "--kind", string(kind))
 	return readerChartsView{Command: line, Charts: []chart{
-		newChart("Backlog", h.Backlog, countOf[int64]),
-		newChart("Oldest message", h.AgeMs, milliseconds),
+		newChart("Backlog", endingAt(h.Backlog, r.Backlog), countOf[int64]),
+		newChart("Oldest message", endingAt(h.AgeMs, r.AgeMs), milliseconds),
 		newChart(acks, h.AcksPerSecond, perSecond(countOf[int64])),
 	}}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/readers"
 	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
 // recordView is the page of one record: its content, and its state for each reader.
@@ -102,7 +103,7 @@ func recordPage(q *request) (any, string, error) {
 	}
 	v := &recordView{TopicPartition: api.TopicPartition{Topic: topic, Partition: int32(partition)},
 		Offset: record.Offset(offset), Reader: q.FormValue("reader")}
-	title := fmt.Sprintf("%s %d@%d", topic, partition, offset)
+	title := fmt.Sprintf("%s %d@%d", topicname.Shown(topic), partition, offset)
 	v.Path, v.Command = recordLink(topic, v.Partition, v.Offset), v.traceCommand()
 	trace, err := readers.TraceOf(q.Context(), q.broker.(api.Broker),
 		readers.TraceRequest{TopicPartition: v.TopicPartition, Offset: v.Offset, Reader: v.Reader})
@@ -128,7 +129,7 @@ func (v *recordView) traceCommand() string {
 	if strings.HasPrefix(v.Topic, "-") {
 		words = append(words, "--")
 	}
-	return command(append(words, v.Topic, fmt.Sprintf("%d@%d", v.Partition, v.Offset))...)
+	return command(append(words, topicname.Shown(v.Topic), fmt.Sprintf("%d@%d", v.Partition, v.Offset))...)
 }
 
 func (v *recordView) readRecord(q *request) {

@@ -270,7 +270,7 @@ func (s *scan) run(ctx context.Context, from, at string) error {
 	return s.forwards(ctx, start.Offset, end.Offset)
 }
 
-// parseTime returns Unix milliseconds. Browsers send a local time without a zone, which is taken as UTC.
+// parseTime returns Unix milliseconds. A time without a zone is UTC, as on the command line.
 func parseTime(s string) (int64, error) {
 	ms, err := typed.ParseTime(s, time.Now())
 	if err != nil {

@@ -30,12 +30,13 @@ func (v *recordsView) chooseStart(shownFrom, shownAt string) error {
 		} else {
 			v.At = ""
 		}
-	case "time":
-		v.StartNote = cmp.Or(typed.TimeWarning(v.At), v.StartNote)
-	case "offset":
+	case "time", "offset":
 	default:
 		return api.Errorf(api.CodeInvalidRequest, "records cannot be read from %.64q: use newest, oldest, offset or time",
 			v.From)
+	}
+	if v.From == "time" {
+		v.StartNote = cmp.Or(timeWarning(v.At), v.StartNote)
 	}
 	return nil
 }
@@ -54,4 +55,39 @@ func kindOfStart(at string) string {
 		return "offset"
 	}
 	return "time"
+}
+
+// ExportFrom is At for the export's form, in which a number is always an offset.
+func (v *recordsView) ExportFrom() string {
+	if ms, err := strconv.ParseInt(v.At, 10, 64); err == nil && v.From == "time" {
+		return timeOf(ms)
+	}
+	return v.At
+}
+
+// takePosition splits a position such as 2@5, whose partition must be the chosen one if there is any. It returns other
+// texts unchanged.
+func takePosition(text, chosen string) (at, partition string, _ error) {
+	if !strings.Contains(text, "@") {
+		return text, chosen, nil
+	}
+	number, offset, err := typed.ParsePosition(text)
+	if err != nil {
+		return "", "", api.Errorf(api.CodeInvalidRequest, "%v", err)
+	}
+	partition = strconv.Itoa(int(number))
+	if chosen != "" && chosen != partition {
+		return "", "", api.Errorf(api.CodeInvalidRequest, "the position %s is not in partition %.20s", text, chosen)
+	}
+	return strconv.FormatInt(offset, 10), partition, nil
+}
+
+// timeWarning is not empty for a typed time that may mean another instant than its author expects.
+func timeWarning(text string) string {
+	_, withZone := parseTime(text + "Z")
+	_, withClock := parseTime(text + "T00:00Z")
+	if withZone == nil || withClock == nil {
+		return text + " has no zone, so it is read as UTC; for a local time, add its offset, as in 15:04 +01:00"
+	}
+	return typed.TimeWarning(text)
 }

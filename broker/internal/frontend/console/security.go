@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/input"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/mqadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/account"
 )
@@ -78,7 +79,19 @@ func aclCells(a api.ACL) []string {
 	if a.Pattern == api.PatternPrefixed {
 		pattern = "prefixed"
 	}
-	return []string{a.Principal, permission, a.Operation.String(), a.Type.String(), a.Name, pattern, a.Host}
+	name := aclName(a)
+	if a.Type == api.ResourceTopic && input.ACLTopicWarning(a.Name) != "" { // it would look like an effective entry
+		name += " (matches nothing)"
+	}
+	return []string{a.Principal, permission, a.Operation.String(), a.Type.String(), name, pattern, a.Host}
+}
+
+// aclName returns the name that applications use for an entry's resource.
+func aclName(a api.ACL) string {
+	if a.Type != api.ResourceTopic {
+		return a.Name
+	}
+	return input.ShownACLTopic(a.Name, a.Pattern == api.PatternPrefixed)
 }
 
 func aclTable(acls []api.ACL) table {
@@ -107,7 +120,7 @@ func aclsPage(q *request) (any, string, error) {
 	v := &inventory{Path: "/acls", Noun: "ACL", Heads: aclHeads, Command: command("acl", "list"),
 		Hint:    "An operation needs an ACL that allows it. An ACL that denies takes precedence.",
 		Actions: []anchor{formLink("Add ACLs", "add-acls")}}
-	all, v.Pager = choose(q, all, func(a api.ACL) string { return strings.Join(aclCells(a), " ") })
+	all, v.Pager = choose(q, all, func(a api.ACL) string { return strings.Join(aclCells(a), " ") + "\n" + a.Name })
 	for _, a := range all {
 		v.Rows = append(v.Rows, inventoryRow{Cells: aclCells(a), Actions: []anchor{dangerLink("Delete", "delete-acl",
 			"principal", a.Principal, "operation", a.Operation, "resource", a.Type, "name", a.Name, "host", a.Host,

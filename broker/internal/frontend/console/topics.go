@@ -12,9 +12,11 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/load/hotspots"
+	"github.com/flotilla-log/flotilla/broker/internal/readers"
 	"github.com/flotilla-log/flotilla/broker/internal/storage"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
 // perPage is how many rows a list has. More are found by their names, or on the next page.
@@ -108,11 +110,12 @@ func topicsPage(q *request) (any, string, error) {
 	}
 	oldestCtx, cancel := context.WithTimeout(q.Context(), oldestTime) // for all rows together
 	defer cancel()
+	pulsarBacklogs := q.pulsarBacklogs()
 	eachOf(q.Context(), len(v.Rows), func(ctx context.Context, i int) {
 		row := &v.Rows[i]
 		if d, err := q.broker.DescribeTopic(ctx, row.Name); err == nil { // else it was just deleted
 			row.Records, row.Size, row.Leaderless = addUp(d.Partitions)
-			row.Keeps, row.Left = keeps(d.Settings), q.left(oldestCtx, &d)
+			row.Keeps, row.Left = keeps(d.Settings), q.left(oldestCtx, &d, pulsarBacklogs)
 			row.Tiers = q.tiers(ctx, row.Name)
 		}
 	})
@@ -217,7 +220,7 @@ func (o *oldest) find(ctx context.Context, b Broker, topic string, key firstReco
 }
 
 // left says how long the oldest record of a topic stays at least; empty: that is not known, or it stays for ever.
-func (q *request) left(ctx context.Context, d *api.TopicDescription) string {
+func (q *request) left(ctx context.Context, d *api.TopicDescription, pulsarBacklogs func() map[string]bool) string {
 	retention, err := strconv.ParseInt(setting(d.Settings, "retention.ms"), 10, 64)
 	if err != nil || retention < 0 || !strings.Contains(setting(d.Settings, "cleanup.policy"), "delete") {
 		return ""
@@ -240,10 +243,31 @@ func (q *request) left(ctx context.Context, d *api.TopicDescription) string {
 	}
 	const longestMs = int64(1 << 62 / time.Millisecond) // keeps the sum within a Duration
 	left := time.Duration(min(retention, longestMs)+min(first-time.Now().UnixMilli(), longestMs)) * time.Millisecond
-	if left < time.Minute {
-		return "soon" // with all of its segment
+	queue := setting(d.Settings, "queue") == "true"
+	switch {
+	case left >= time.Minute && queue:
+		return "in " + durationOf(left) + ", if acknowledged"
+	case left >= time.Minute:
+		return "in " + durationOf(left)
+	case queue || pulsarBacklogs()[d.Name]:
+		return "once acknowledged"
 	}
-	return "in " + durationOf(left)
+	return "soon" // with all of its segment
+}
+
+// pulsarBacklogs returns a function that finds the topics whose retention waits for a Pulsar subscription. The
+// function asks the brokers only once.
+func (q *request) pulsarBacklogs() func() map[string]bool {
+	return sync.OnceValue(func() map[string]bool {
+		ctx, cancel := context.WithTimeout(q.Context(), readersWait)
+		defer cancel()
+		d, _ := readers.Find(ctx, whole(q.broker), readers.Filter{Kind: readers.PulsarSubscription})
+		topics := map[string]bool{}
+		for _, e := range d.Entries {
+			topics[e.Topic] = topics[e.Topic] || e.Backlog > 0
+		}
+		return topics
+	})
 }
 
 type topicView struct {
@@ -275,7 +299,7 @@ func topicPage(q *request) (any, string, error) {
 	if err != nil {
 		return nil, name, err
 	}
-	v := &topicView{TopicDescription: d, Keeps: keeps(d.Settings), Left: q.left(q.Context(), &d),
+	v := &topicView{TopicDescription: d, Keeps: keeps(d.Settings), Left: q.left(q.Context(), &d, q.pulsarBacklogs()),
 		Tiers: q.tiers(q.Context(), name), Command: command("topic", "describe", name)}
 	v.Producers = producersOf(q, name)
 	v.Records, v.Size, _ = addUp(d.Partitions)
@@ -294,5 +318,5 @@ func topicPage(q *request) (any, string, error) {
 		newChart("Consumed", h.sum(api.ConsumedBytes, nil), perSecond(bytesOf)),
 	}
 	v.Readers = readersOf(q, name)
-	return v, name, nil
+	return v, topicname.Shown(name), nil
 }

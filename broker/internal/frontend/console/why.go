@@ -62,6 +62,7 @@ func whyPage(q *request) (any, string, error) {
 		v.Refused = err.Error()
 		return v, "", nil
 	}
+	req.Name = typed.StoredName()
 	answer, err := decisions.Access(q.Context(), whole(q.broker), req)
 	if api.CodeOf(err) == api.CodeInvalidRequest {
 		v.Refused = err.Error()
@@ -84,8 +85,9 @@ func whyPage(q *request) (any, string, error) {
 
 func whyCheckOf(c decisions.Check) whyCheck {
 	out := whyCheck{Check: c, Entries: aclTable(c.ACLs)}
+	out.Name = aclName(api.ACL{Type: c.Type, Name: c.Name})
 	if a := c.Suggestion; a != nil && hasACLFlag(a.Type) {
-		name := a.Name
+		name := aclName(*a)
 		if a.Type == api.ResourceCluster {
 			name = checked
 		}

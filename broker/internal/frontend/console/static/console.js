@@ -60,14 +60,21 @@ function show(next) {
   if (focused?.isConnected && focused !== document.activeElement) focused.focus({ preventScroll: true });
 }
 
-// localTimes shows the times of records as the reader's clock does.
+// localTime writes a time in the browser's zone, with its offset, so that it means the same instant in any form.
+function localTime(ms) {
+  const minutes = -Math.round(new Date(ms).getTimezoneOffset());
+  const clock = new Date(ms + minutes * 60000).toISOString().slice(0, -1).replace("T", " ");
+  const offset = new Date(Math.abs(minutes) * 60000).toISOString().slice(11, 16);
+  return `${clock} ${minutes === 0 ? "UTC" : (minutes < 0 ? "-" : "+") + offset}`;
+}
+
+// localTimes leaves the broker's text where the time is unknown, or too late for a date.
 function localTimes(root) {
-  const two = (n, digits = 2) => String(n).padStart(digits, "0");
   for (const t of root.querySelectorAll("time[data-ms]")) {
-    const d = new Date(Number(t.dataset.ms));
-    if (isNaN(d)) continue;
+    const ms = Number(t.dataset.ms);
+    if (!(ms >= 0 && ms < Date.UTC(9999, 0))) continue;
     t.title = t.textContent;
-    t.textContent = `${d.getFullYear()}-${two(d.getMonth() + 1)}-${two(d.getDate())} ${two(d.getHours())}:${two(d.getMinutes())}:${two(d.getSeconds())}.${two(d.getMilliseconds(), 3)}`;
+    t.textContent = localTime(ms);
   }
 }
 
@@ -95,7 +102,7 @@ async function refresh() {
     localTimes(page);
     show(page.getElementById("main"));
   } catch {
-    gone.textContent = `This broker is unreachable. Showing data from ${since.toLocaleTimeString()}; retrying automatically. You can also open the console on another broker.`;
+    gone.textContent = `This broker is unreachable. Showing data from ${localTime(since.getTime())}; retrying automatically. You can also open the console on another broker.`;
     gone.hidden = false;
   }
 }
