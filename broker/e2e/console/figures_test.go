@@ -120,6 +120,7 @@ func testFiguresOfGroup(s suite) {
 	s.agrees(page, `<b>(\d+) records</b>.*Lag in records<b>(.*?)</b>`)
 	s.agrees(page, `<b>([^<]*)</b> behind.*Lag in time<b>(.*?)</b>`)
 	s.root().shows("/reader?kind=consumer-group&name=figures&topic="+topic, "backlog <b>50</b>", "Backlog<b>50</b>")
+	s.root().shows(preview("reset-offsets", "group", "figures", "to", "latest"), "skips 50 records", "skips 40")
 }
 
 func testFiguresOfPulsarTopic(s suite) {

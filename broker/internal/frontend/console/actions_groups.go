@@ -129,6 +129,9 @@ func planReset(ctx context.Context, b Broker, f form) (plan, error) {
 		switch moved := skips.Distance(r.From, r.To) - skips.Distance(r.To, r.From); {
 		case r.From < 0:
 			from = "–"
+			if n := gaps.recordsBefore(r.TopicPartition, r.To); n > 0 { // the group's lag counts them
+				effect, skipped = "skips "+countOf(n), skipped+n
+			}
 		case moved > 0:
 			effect, skipped = "skips "+countOf(moved), skipped+moved
 		case moved < 0:
@@ -165,6 +168,15 @@ func (f gapFinder) find(ctx context.Context, b Broker, tp api.TopicPartition) re
 		return partitions[tp.Partition].Gaps
 	}
 	return record.Gaps{}
+}
+
+// recordsBefore counts the retained records before an offset, in a partition that find has described.
+func (f gapFinder) recordsBefore(tp api.TopicPartition, offset record.Offset) int64 {
+	partitions := f[tp.Topic]
+	if int(tp.Partition) >= len(partitions) || partitions[tp.Partition].LogStart < 0 {
+		return 0
+	}
+	return partitions[tp.Partition].Gaps.Distance(partitions[tp.Partition].LogStart, offset)
 }
 
 func runReset(ctx context.Context, b Broker, f form) (string, error) {
