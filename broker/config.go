@@ -334,6 +334,8 @@ type Seams struct {
 	MetadataSnapshotEvery uint64
 	// LoadInterval is how often the load of partitions is sampled; 0: 10 s.
 	LoadInterval time.Duration
+	// CPULoad is the share of the CPU that is in use, for the check of slow links; nil: it is measured.
+	CPULoad func() float64
 	// StreamInterval is how often the controller samples the shards of streams; 0: 10 s.
 	StreamInterval time.Duration
 	// StreamHotRecords is the number of records per second that splits an on-demand shard; 0: 50,000.

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/batching"
 	"github.com/flotilla-log/flotilla/broker/internal/health"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -19,6 +20,9 @@ import (
 	"github.com/flotilla-log/flotilla/membership"
 	"github.com/flotilla-log/flotilla/partition/transport"
 )
+
+// saturatedLoad is the share of the CPU from which late answers of other brokers say nothing about the network.
+const saturatedLoad = 0.9
 
 // healthState connects package health to the broker.
 type healthState struct {
@@ -47,9 +51,14 @@ func (b *Broker) isClosed(id api.BrokerID) bool {
 // watchHealth starts the monitor. Logging and leadership transfers can wait for a sick disk, so each has a goroutine of
 // its own. The monitor ends before any part closes, because its probes write to the data directory.
 func (b *Broker) watchHealth(context.Context) error {
+	load := b.cfg.Seams.CPULoad
+	if load == nil {
+		load = new(batching.CPU).Load
+	}
 	monitor := health.New(health.Config{
 		Self: b.cfg.ID, Peers: b.route.Peers, Disk: b.disk, Situation: b.healthSituation, Reach: b.presence.Reach,
 		Probe: b.probeDisk, Sync: b.route.Sync, Apply: b.applyHealth,
+		ShortOfCPU: func() bool { return load() >= saturatedLoad },
 	})
 	var running sync.WaitGroup
 	running.Go(func() { monitor.Run(b.ctx) })
@@ -84,8 +93,9 @@ func (b *Broker) healthSituation() health.Situation {
 			continue
 		}
 		member, known := b.members.Load().Member(int32(r.ID))
-		s.Peers = append(s.Peers, health.Peer{ID: r.ID, Contact: b.transport.Contact(metadata.ServerAddress(r.ID)),
-			Voter: voters[r.ID], Left: known && member.State == membership.Left})
+		addr := metadata.ServerAddress(r.ID)
+		s.Peers = append(s.Peers, health.Peer{ID: r.ID, Contact: b.transport.Contact(addr),
+			RoundTrip: b.transport.RoundTrip(addr), Voter: voters[r.ID], Left: known && member.State == membership.Left})
 	}
 	return s
 }

@@ -187,7 +187,7 @@ var (
 	descSetAside   = desc("set_aside", "1 while this broker is set aside.")
 	descTimesAside = desc("set_aside_total", "Times that this broker was set aside.")
 	descFault      = desc("cluster_fault_seconds",
-		"Duration of each present fault in the cluster: hung_disk, slow_disk, failed_link (to peer), cut_off, "+
+		"Duration of each present fault in the cluster: hung_disk, slow_disk, slow_link, failed_link (to peer), cut_off, "+
 			"manual or recovering.", "fault", "broker", "peer")
 	descFollowerCommits = desc("follower_majority_commits_total",
 		"Times that followers formed a majority before their leader on this broker had synced.")

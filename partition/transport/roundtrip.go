@@ -1,8 +1,11 @@
 package transport
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 const (
@@ -16,10 +19,14 @@ const (
 // roundTrips tells whether the network to a peer is fast, from the rounds of claims on one connection.
 type roundTrips struct {
 	slow atomic.Int32 // round trips so far, all of them slow; -1 after a fast one
+	// recent has the last round trips, newest first, and 0 where there were fewer. claimsOut.mu guards it.
+	recent [3]time.Duration
 }
 
 // noteRoundTrip is called by one goroutine at a time.
 func (r *roundTrips) noteRoundTrip(took time.Duration) {
+	copy(r.recent[1:], r.recent[:])
+	r.recent[0] = max(took, 1)
 	if took < nearWithin {
 		r.slow.Store(-1)
 	} else if n := r.slow.Load(); n >= 0 && n < roundTripsNeeded {
@@ -27,7 +34,22 @@ func (r *roundTrips) noteRoundTrip(took time.Duration) {
 	}
 }
 
-func (r *roundTrips) forgetRoundTrips() { r.slow.Store(0) }
+func (r *roundTrips) forgetRoundTrips() {
+	r.slow.Store(0)
+	clear(r.recent[:])
+}
+
+// RoundTrip returns the shortest of the last few round trips to a broker, which involve no disk. It returns 0 if the
+// present connection has not had that many.
+func (t *Transport) RoundTrip(broker raft.ServerAddress) time.Duration {
+	out := &t.peer(broker).claims
+	out.mu.Lock()
+	defer out.mu.Unlock()
+	if out.conn == nil || out.conn.failure() != nil {
+		return 0
+	}
+	return slices.Min(out.recent[:])
+}
 
 // near says that the network to the peer is not known to be slow.
 func (r *roundTrips) near() bool { return r.slow.Load() < roundTripsNeeded }

@@ -160,6 +160,7 @@ func (n *Node) config(l *life) (broker.Config, error) {
 	cfg.Seams = broker.Seams{
 		PulsarDelayedMax: 1,
 		Parallelism:      int(cfg.ID), // so that pairs of brokers differ, whatever the machine
+		CPULoad:          func() float64 { return 0 },
 
 		GRPCListener: grpcLn, PeerListener: peerLn, Gossip: port, Now: n.now, UnsecuredTenants: true,
 		DialPeer: func(ctx context.Context, _, addr string) (net.Conn, error) { return n.c.Net.Dial(ctx, n.IP, addr) },

@@ -23,6 +23,7 @@ var sicknesses = map[string]func(r *run, s Step, roles []*Node) sickness{
 	"all-slow-disks": allSlowDisks,
 	"sync-errors":    failingDisk(vfs.OpSync, vfs.OpSyncDir),
 	"write-errors":   failingDisk(vfs.OpWrite, vfs.OpCreate, vfs.OpPreallocate),
+	"slow-links":     slowLinks,
 	"cut-links":      failedLinks(func(s *linkState, failed bool) { s.cut = failed }),
 	"blocked-links":  failedLinks(func(s *linkState, failed bool) { s.blocked = failed }),
 }
@@ -67,6 +68,15 @@ func failingDisk(ops ...vfs.Op) func(*run, Step, []*Node) sickness {
 		k.named = func(problems string) error { return mentions(problems, `broker %d\b`, k.victim.ID) }
 		return k
 	}
+}
+
+// slowLinks delays what one broker and its peers send to each other.
+func slowLinks(r *run, s Step, roles []*Node) sickness {
+	n := roles[s.What[0]-'a']
+	delayBy := func(d time.Duration) { r.change(r.around(n, false, true, true), func(l *linkState) { l.delay = d }) }
+	return sickness{victim: n, limit: sickBrokerLimit,
+		begin: func() { delayBy(time.Duration(s.Amount) * milli) }, end: func() { delayBy(0) },
+		named: func(problems string) error { return mentions(problems, `broker %d is set aside: the links`, n.ID) }}
 }
 
 func failedLinks(set func(s *linkState, failed bool)) func(*run, Step, []*Node) sickness {

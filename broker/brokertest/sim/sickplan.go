@@ -12,6 +12,7 @@ var sickScenarios = []Plan{
 	sickPlan("one-slow-disk", Step{Fault: "one-slow-disk", What: "b", Amount: 100}),
 	sickPlan("all-slow-disks", Step{Fault: "all-slow-disks", Amount: 100, For: slowDiskLimit}),
 	sickPlan("sync-errors", Step{Fault: "sync-errors", What: "a"}),
+	sickPlan("slow-links", Step{Fault: "slow-links", What: "a", Amount: 50}),
 	sickPlan("link-to-controller", Step{Fault: "cut-links", What: "a>b b>a"}),
 	sickPlan("one-way-link", Step{Fault: "blocked-links", What: "b>c"}),
 	sickPlan("cannot-send", Step{Fault: "cut-links", What: "a>b a>c"}),

@@ -21,6 +21,8 @@ const (
 type Peer struct {
 	ID api.BrokerID
 	transport.Contact
+	// RoundTrip is the time in which it has lately answered, or 0 if that is unknown.
+	RoundTrip time.Duration
 	// Voter says that it has a vote in the metadata group, and Left that it has announced its shutdown.
 	Voter, Left bool
 }
@@ -41,6 +43,7 @@ func (before contacts) observe(o *observation, peers []Peer, voters int, reach p
 	after := contacts{}
 	var missing []Peer // unreachable, and perhaps running
 	for _, p := range peers {
+		o.roundTrips = append(o.roundTrips, p.RoundTrip)
 		if p.Outbound && p.Inbound {
 			continue
 		}

@@ -29,7 +29,8 @@ type modelBroker struct {
 	latency, stalled                      time.Duration
 	hangs, crashed, frozen, manual, leads bool
 	written                               int64
-	staleMetadata                         bool
+	delay                                 time.Duration // of its links
+	staleMetadata, shortOfCPU             bool
 }
 
 func newModel(t *testing.T, brokers int) *model {
@@ -69,14 +70,15 @@ func (m *model) decide(id int, b *modelBroker) {
 	var peers []Peer
 	for other, p := range m.brokers {
 		if up := m.connected(id, other); other != id {
-			peers = append(peers, Peer{ID: api.BrokerID(other), Voter: true,
+			roundTrip := time.Duration(oneIf(up)) * (200*time.Microsecond + b.delay + p.delay)
+			peers = append(peers, Peer{ID: api.BrokerID(other), Voter: true, RoundTrip: roundTrip,
 				Contact: transport.Contact{Outbound: up, Inbound: up, Silent: !up && !p.crashed, Refused: p.crashed}})
 		}
 	}
 	b.stalled = lasted(b.stalled, b.hangs)
 	o := &observation{self: api.BrokerID(id), brokers: len(m.brokers), others: b.table.current(m.now),
 		disk:      disktime.Sample{Stalled: b.stalled, Latency: b.latency, InUse: true, BytesPerSecond: b.written},
-		automatic: !m.off, manual: b.manual,
+		automatic: !m.off, manual: b.manual, shortOfCPU: func() bool { return b.shortOfCPU },
 		leads: b.leads, synced: b.rule.awaitsMetadata() && !b.staleMetadata}
 	b.contacts = b.contacts.observe(o, peers, len(m.brokers), func(id api.BrokerID) presence.State {
 		if m.brokers[id].frozen {

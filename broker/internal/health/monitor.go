@@ -38,6 +38,8 @@ type Config struct {
 	Disk      *disktime.Timer
 	Situation func() Situation
 	Reach     presence.Func
+	// ShortOfCPU reports whether the processors are saturated. It is called only while the links seem slow.
+	ShortOfCPU func() bool
 	// Probe runs one probe of the disk.
 	Probe func()
 	// Sync reports whether it could bring the metadata up to date.
@@ -114,7 +116,7 @@ func (m *Monitor) step(ctx context.Context) {
 	s := m.cfg.Situation()
 	m.peers = s.Peers
 	o := &observation{self: m.cfg.Self, brokers: len(s.Peers) + 1, others: m.others(), starting: s.Starting,
-		leads: s.Leads, automatic: s.Automatic, manual: s.Manual}
+		leads: s.Leads, automatic: s.Automatic, manual: s.Manual, shortOfCPU: m.cfg.ShortOfCPU}
 	o.disk = m.cfg.Disk.Sample(step)
 	o.synced = m.synced.Swap(false)
 	m.contacts = m.contacts.observe(o, s.Peers, s.Voters, m.cfg.Reach)

@@ -16,6 +16,7 @@ type Fault uint16
 const (
 	None       Fault = 0
 	Recovering Fault = 10 // the broker has not yet been healthy for long enough
+	SlowLink   Fault = 15
 	SlowDisk   Fault = 20
 	Manual     Fault = 30
 	FailedLink Fault = 40
@@ -30,6 +31,8 @@ func (f Fault) String() string {
 		return "none"
 	case Recovering:
 		return "recovering"
+	case SlowLink:
+		return "slow_link"
 	case SlowDisk:
 		return "slow_disk"
 	case Manual:
@@ -66,6 +69,11 @@ type Report struct {
 	BytesPerSecond int64
 	// WantsProbes asks idle brokers to measure their disks for a comparison.
 	WantsProbes bool
+	// RoundTrip is the time in which the broker reaches a majority, and PeerRoundTrip the one that a majority achieves.
+	// They are 0 if they are unknown.
+	RoundTrip, PeerRoundTrip time.Duration
+	// comparesLinks says that RoundTrip has risen. It is not sent.
+	comparesLinks bool
 	// Unreachable are the brokers with which this one has no working connection in one direction or in both.
 	Unreachable []api.BrokerID
 	FailedLinks []Link
@@ -91,7 +99,9 @@ func (r *Report) hasFindings() bool {
 }
 
 // hasSymptoms reports whether the broker needs the reports of others to decide about itself.
-func (r *Report) hasSymptoms() bool { return r.WantsProbes || len(r.Unreachable) > 0 }
+func (r *Report) hasSymptoms() bool {
+	return r.WantsProbes || r.comparesLinks || len(r.Unreachable) > 0
+}
 
 // methodExchange carries the sender's own report, followed by those that it relays, and so does the response.
 var methodExchange = calls.Method[[]Report, []Report]{Number: peercall.BrokerHealth,
@@ -119,4 +129,6 @@ func reportFields(f *calls.Fields, r *Report) {
 	calls.Bool(f, &r.Unavailable)
 	calls.Bool(f, &r.Closed)
 	calls.Int(f, &r.BytesPerSecond)
+	calls.Int(f, &r.RoundTrip)
+	calls.Int(f, &r.PeerRoundTrip)
 }

@@ -58,6 +58,8 @@ type observation struct {
 	unreachable []api.BrokerID
 	failedLinks []Link
 	cutOff      bool
+	roundTrips  []time.Duration // of each peer
+	shortOfCPU  func() bool
 
 	starting, leads   bool
 	automatic, manual bool // the settings
@@ -67,7 +69,8 @@ type observation struct {
 
 // rule decides about one broker. It has no clock and does no I/O. The zero value is a healthy broker.
 type rule struct {
-	last Report
+	last     Report
+	distance distance
 
 	// These are the times for which a condition has held without a break.
 	peersSync, slower, chosen, inService time.Duration
@@ -91,6 +94,7 @@ func (u *rule) decide(o *observation) Report {
 		Unreachable: o.unreachable, FailedLinks: o.failedLinks, Starting: o.starting, BytesPerSecond: o.disk.BytesPerSecond}
 	u.peersSync = lasted(u.peersSync, r.PeerLatency > 0 && r.PeerLatency < suspectAfter)
 	u.slower = lasted(u.slower, u.isSlower(&r) && !o.writesMore())
+	u.distance.observe(o, &r)
 	u.chosen = lasted(u.chosen, u.isChosenEnd(o, r))
 
 	r.Fault = u.fault(o)
@@ -111,13 +115,23 @@ func (u *rule) decide(o *observation) Report {
 	return r
 }
 
-// peerLatency returns the latency that the disks of a majority of the running brokers achieve without this one, or 0 if
-// too few have told theirs. A large cluster is represented by the brokers that have reported.
+// peerLatency returns the latency that the disks of a majority achieve.
 func (o *observation) peerLatency() time.Duration {
+	return o.ofMajority(func(r *Report) time.Duration {
+		if r.Stalled >= suspectAfter {
+			return 0
+		}
+		return r.Latency
+	})
+}
+
+// ofMajority returns the latency that a majority of the running brokers achieves without this one, or 0 if too few have
+// told theirs. A large cluster is represented by the brokers that have reported.
+func (o *observation) ofMajority(latencyOf func(*Report) time.Duration) time.Duration {
 	var latencies []time.Duration
 	for _, r := range o.others {
-		if r.Latency > 0 && r.Stalled < suspectAfter {
-			latencies = append(latencies, r.Latency)
+		if latency := latencyOf(r); latency > 0 {
+			latencies = append(latencies, latency)
 		}
 	}
 	running := max(o.brokers-len(o.unreachable), 3)
@@ -170,6 +184,8 @@ func (u *rule) fault(o *observation) Fault {
 		return Manual
 	case u.slower >= slowAfter:
 		return SlowDisk
+	case u.distance.slower >= slowAfter:
+		return SlowLink
 	case u.holdLeft > 0:
 		return Recovering
 	}
@@ -208,7 +224,7 @@ func (u *rule) countHold(r *Report) {
 	case !r.Aside, r.Fault == Manual:
 		u.holdLeft = 0
 	case r.Fault == Recovering:
-		if u.slower == 0 { // or else the disk has not recovered
+		if u.slower == 0 && u.distance.slower == 0 { // or else it has not recovered
 			u.holdLeft -= step
 		}
 		r.ReturnsIn = u.holdLeft + step

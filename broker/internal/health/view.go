@@ -120,6 +120,9 @@ func (r *Report) describeFault() string {
 	case SlowDisk:
 		return fmt.Sprintf("the disk of broker %d is slow: a sync takes %s, against %s on other brokers", r.Broker,
 			milliseconds(max(r.Latency, r.Stalled)), milliseconds(r.PeerLatency))
+	case SlowLink:
+		return fmt.Sprintf("the links of broker %d are slow: a round trip takes %s, against %s between other brokers",
+			r.Broker, milliseconds(r.RoundTrip), milliseconds(r.PeerRoundTrip))
 	case Manual:
 		return fmt.Sprintf("broker %d has the setting %s=true", r.Broker, metadata.SetAside)
 	case CutOff:
