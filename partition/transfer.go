@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -30,8 +31,13 @@ func (r *Replica) sendAgain() {
 	}
 }
 
-// transfer starts a transfer of leadership; proposals wait from now on until undo is called.
+// transfer starts a transfer of leadership; proposals wait until undo is called. They do not wait while the successor
+// catches up with the entries that are already there.
 func (r *Replica) transfer(ctx context.Context, to *raft.Server) (f raft.Future, undo func(), err error) {
+	present := r.raft.LastIndex()
+	if _, err := r.successor(ctx, to, present); err != nil {
+		return nil, nil, err
+	}
 	if !r.seq.pause() {
 		return nil, nil, ErrBusy
 	}
@@ -39,7 +45,7 @@ func (r *Replica) transfer(ctx context.Context, to *raft.Server) (f raft.Future,
 		r.seq.resume()
 		return nil, nil, fmt.Errorf("appends in flight: %w", ctx.Err())
 	}
-	to, err = r.successor(ctx, to)
+	to, err = r.successor(ctx, to, math.MaxUint64)
 	if err != nil {
 		r.seq.resume()
 		return nil, nil, err
@@ -58,15 +64,15 @@ func (r *Replica) TransferStarted() time.Time {
 	return time.Time{}
 }
 
-// successor waits until the given voter, or any voter, has all entries. Then the transfer itself takes no longer than
-// an election. A voter that lacks entries would not be elected.
-func (r *Replica) successor(ctx context.Context, to *raft.Server) (*raft.Server, error) {
+// successor waits until the given voter, or any voter, has all entries up to an index. With all of them, the transfer
+// itself takes no longer than an election. A voter that lacks entries would not be elected.
+func (r *Replica) successor(ctx context.Context, to *raft.Server, upTo uint64) (*raft.Server, error) {
 	ctx, cancel := context.WithTimeout(ctx, transferReady)
 	defer cancel()
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		s, any := r.ready(to)
+		s, any := r.ready(to, upTo)
 		if s != nil {
 			return s, nil
 		}
@@ -81,11 +87,11 @@ func (r *Replica) successor(ctx context.Context, to *raft.Server) (*raft.Server,
 	}
 }
 
-// ready returns the given voter, or any, if it has all entries and its broker is heard. any is false if that will not
-// come.
-func (r *Replica) ready(to *raft.Server) (s *raft.Server, any bool) {
+// ready returns the given voter, or any, if it has all entries up to an index and its broker is heard. any is false if
+// that will not come.
+func (r *Replica) ready(to *raft.Server, upTo uint64) (s *raft.Server, any bool) {
 	_, term := r.Leader()
-	last := r.raft.LastIndex()
+	last := min(r.raft.LastIndex(), upTo)
 	for _, s := range r.raft.GetConfiguration().Configuration().Servers {
 		if s.Suffrage != raft.Voter || s.ID == r.cfg.LocalID || to != nil && s.ID != to.ID || r.group.Gone(s.Address) {
 			continue

@@ -38,7 +38,7 @@ func (l *Log) headerFromDisk(i Index, out *raft.Log, size *int) error {
 		}
 		*out = head.entryAt(i, append([]byte(nil), f.raw...))
 	default:
-		*out = raft.Log{Index: uint64(i), Term: head.term, Type: head.kind}
+		*out = raft.Log{Index: uint64(i), Term: head.term, Type: head.kind, AppendedAt: head.time()}
 		*size = int(head.length) + int(head.extLen)
 		sc.advance(head)
 	}

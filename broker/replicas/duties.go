@@ -204,13 +204,15 @@ func (h *Replica) arrived(p *metadata.Partition, r *partition.Replica) bool {
 }
 
 // caughtUp asks the replica's broker how far it is. It may vote when it lacks few entries, or, where many come all the
-// time, only those of the last moment. On a full disk only the latter counts: the few may never come.
+// time, only those of the last moment. On a full disk only the latter counts: the few may never come. Nor
+// does the former count before the replica has once had all that was committed, because few entries can be large.
 func (h *Replica) caughtUp(ctx context.Context, r *partition.Replica, s raft.Server) bool {
 	now, last := time.Now(), r.Status().LastIndex
 	h.duties.progress.note(now, last)
 	st := h.statusOf(ctx, s)
-	return st.Open && (!st.Full && st.LastIndex+maxLag >= last || h.duties.progress.within(now, st.LastIndex)) &&
-		!h.moveAwaitsKeyIndex(r, st, now)
+	arrived := func(f partition.Follower) bool { return f.Server.ID == s.ID && !f.CaughtUp.IsZero() }
+	lacksFew := !st.Full && st.LastIndex+maxLag >= last && slices.ContainsFunc(r.Status().Followers, arrived)
+	return st.Open && (lacksFew || h.duties.progress.within(now, st.LastIndex)) && !h.moveAwaitsKeyIndex(r, st, now)
 }
 
 // follows says that a replica is caught up as far as its leader, this one, has heard.

@@ -59,6 +59,29 @@ func behind(args *raft.AppendEntriesRequest, slack uint64) bool {
 	return lag > slack*farEntries && bytes > slack*farBytes || lag > slack*farEntriesMany
 }
 
+// backlogAge is the age from which a committed entry is no longer live traffic to a follower that lags a little.
+const backlogAge = 2 * time.Second
+
+// hasBacklog tells whether a request begins with more than a frame of old, committed entries. behind misses those,
+// because it counts only what follows the request, and one request can hold a hundred large batches.
+func hasBacklog(args *raft.AppendEntriesRequest) bool {
+	bytes := 0
+	for _, l := range args.Entries {
+		if l.Index > args.LeaderCommitIndex || time.Since(l.AppendedAt) < backlogAge {
+			break
+		}
+		bytes += logBytes(l)
+	}
+	return bytes > catchUpFrame
+}
+
+// takesSlowLane tells whether a request outside a pipeline is paced. The end of a backlog is paced only while the lane
+// is much faster than the groups grow, because a follower that is nearly there must not fall behind again.
+func (g *Group) takesSlowLane(args *raft.AppendEntriesRequest) bool {
+	const headroom = 4
+	return behind(args, 1) || hasBacklog(args) && headroom*g.t.growth.Load() < g.t.catchUpLimit()
+}
+
 // errFar ends a pipeline; raft goes on request by request.
 var errFar = errors.New("the follower is far behind and is switching to catch-up replication")
 
@@ -164,7 +187,7 @@ func (g *Group) unhurried(d time.Duration) bool {
 	}
 }
 
-// grew notes how much the group has committed since the last request, estimated by the sizes of the entries at hand.
+// grew notes how much the group has committed since the last request, estimated by the newest entries at hand.
 func (g *Group) grew(args *raft.AppendEntriesRequest) {
 	for n := uint64(len(args.Entries)); n > 0; {
 		before := g.commit.Load()
@@ -173,7 +196,9 @@ func (g *Group) grew(args *raft.AppendEntriesRequest) {
 		}
 		if g.commit.CompareAndSwap(before, args.LeaderCommitIndex) {
 			if before > 0 {
-				g.t.committed.Add((args.LeaderCommitIndex - before) * (uint64(entryBytes(args.Entries)) / n))
+				count := args.LeaderCommitIndex - before
+				newest := args.Entries[n-min(n, count):]
+				g.t.committed.Add(count * uint64(entryBytes(newest)/int64(len(newest))))
 			}
 			return
 		}
@@ -204,6 +229,7 @@ func (t *Transport) adaptCatchUp(now time.Duration) {
 	committed := t.committed.Load()
 	growth := float64(committed-t.ratedBytes) / passed.Seconds()
 	t.rated, t.ratedBytes = now, committed
+	t.growth.Store(int64(growth))
 	t.slowLane.setRate(now, max(limit, int64(2*growth)))
 }
 

@@ -444,3 +444,34 @@ func TestCatchUpArrivesUnderLoad(t *testing.T) {
 		t.Errorf("%d bytes of catching up", s.CatchUpBytes)
 	}
 }
+
+// A backlog of large batches fits into one request, so the follower is never far behind that request.
+func TestBacklogOfFewEntriesIsPaced(t *testing.T) {
+	const limit, large = 32 << 20, catchUpFrame / 4
+	for name, c := range map[string]struct {
+		size   int
+		age    time.Duration
+		commit uint64
+		growth int64
+		want   bool
+	}{
+		"old, large entries":        {size: large, age: time.Hour, commit: 8, want: true},
+		"with a new one after them": {size: large, age: time.Hour, commit: 7, want: true},
+		"small ones":                {size: 1000, age: time.Hour, commit: 8},
+		"recent ones":               {size: large, age: -time.Hour, commit: 8},
+		"a quorum needs them":       {size: large, age: time.Hour},
+		"the groups grow fast":      {size: large, age: time.Hour, commit: 8, growth: limit / 2},
+	} {
+		g := &Group{t: &Transport{cfg: Config{CatchUpBytesPerSecond: limit}}}
+		g.t.committed.Store(uint64(c.growth))
+		g.t.adaptCatchUp(time.Second)
+		req := oldEntries(0, 8, c.size)
+		req.LeaderCommitIndex = c.commit
+		for _, l := range req.Entries {
+			l.AppendedAt = time.Now().Add(-c.age)
+		}
+		if got := g.takesSlowLane(req); got != c.want {
+			t.Errorf("%s: paced is %t", name, got)
+		}
+	}
+}

@@ -226,7 +226,7 @@ func (g *Group) AppendEntries(
 	g.grew(args)
 	g.carries(target, args)
 	send := g.appendOnce
-	if behind(args, 1) {
+	if g.takesSlowLane(args) {
 		send = g.catchUp
 	}
 	err := send(id, target, args, resp)

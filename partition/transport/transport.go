@@ -188,6 +188,7 @@ type Transport struct {
 	queued     window        // received requests that raft has not answered
 	reserved   window        // the same for groups with priority
 	slowLane   throttle      // of catch-up traffic
+	growth     atomic.Int64  // of committed, in bytes per second
 	catchUpSet atomic.Int64  // see SetCatchUpRate
 	committed  atomic.Uint64 // bytes that the groups led here have committed, about
 	slots      chan struct{}
