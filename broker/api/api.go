@@ -167,6 +167,8 @@ type FetchRequest struct {
 	// Forward reads each partition from its leader, whichever broker that is. Each leader returns its first batch even
 	// beyond MaxBytes. MinBytes, Local and Rack are ignored.
 	Forward bool
+	// Interrupt may be nil. A value from it ends the wait as MaxWait does, unless Forward is set.
+	Interrupt <-chan struct{}
 }
 
 // FetchPartition is one partition of a FetchRequest.

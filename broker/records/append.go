@@ -169,13 +169,14 @@ func (l *Log) onAppend(ctx context.Context, req api.AppendRequest) (api.AppendRe
 }
 
 // AppendAsync implements api.Log. It does not wait for elections: a stream of appends to many partitions must not stand
-// still for one. Only during a leadership transfer does a refusal wait, briefly, to name the new leader.
+// still for one. Only during a leadership transfer does a refusal wait, briefly, to name the new leader, and an append
+// for that leader to begin serving.
 func (l *Log) AppendAsync(ctx context.Context, req api.AppendRequest, done func(api.AppendResult, error)) {
 	if req.Forward {
 		l.forward(ctx, req, done)
 		return
 	}
-	h, err := l.route.LedHereNow(req.TopicPartition)
+	h, err := l.ledHereSoon(ctx, req.TopicPartition)
 	if err != nil {
 		go l.refuse(ctx, req.TopicPartition, err, done)
 		return

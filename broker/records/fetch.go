@@ -69,6 +69,7 @@ func (l *Log) fetchHere(ctx context.Context, req api.FetchRequest) ([]api.FetchR
 	results := make([]api.FetchResult, len(req.Partitions))
 	f := fetch{log: l, req: req, results: results, parts: make([]fetchPart, len(results))}
 	f.run(ctx)
+	f.nameSuccessors(ctx)
 	for i, p := range req.Partitions {
 		if results[i].Err != nil && rackAware(req, p) {
 			l.returnToLeader(&results[i])

@@ -152,6 +152,7 @@ func (f *fetch) sleep(ctx context.Context, check <-chan time.Time) (woken bool) 
 	case <-check:
 		return true
 	case <-f.timer.C:
+	case <-f.req.Interrupt:
 	case <-ctx.Done():
 	case <-f.log.route.Context.Done():
 	}

@@ -6,10 +6,15 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/replicas"
 )
 
 // successorWait is for how long after the start of a leadership transfer a refused append waits for the new leader.
 const successorWait = time.Second
+
+// clientBackoff is how long Kafka's clients pause after an error that names no leader. A wait that spares them the
+// pause, but delays other partitions, takes no longer.
+const clientBackoff = 100 * time.Millisecond
 
 // lacksLeader says whether err sends the client to another leader without naming it.
 func lacksLeader(err error) bool {
@@ -48,14 +53,59 @@ func (l *Log) nameSuccessor(ctx context.Context, tp api.TopicPartition, refusal 
 	}
 }
 
+// nameSuccessors is nameSuccessor for the partitions of a fetch that have no leader.
+func (f *fetch) nameSuccessors(ctx context.Context) {
+	var until time.Time // one wait for all partitions
+	for i := range f.results {
+		r := &f.results[i]
+		if r.Err == nil || !betweenLeaders(r.Err) {
+			continue
+		}
+		if until.IsZero() {
+			until = time.Now().Add(min(f.req.MaxWait, clientBackoff))
+		}
+		waiting, cancel := context.WithDeadline(ctx, until)
+		r.Err = f.log.nameSuccessor(waiting, r.TopicPartition, r.Err)
+		cancel()
+	}
+}
+
+// betweenLeaders says whether an election can be the reason for err.
+func betweenLeaders(err error) bool {
+	code := api.CodeOf(err)
+	return code == api.CodeLeaderNotAvailable || code == api.CodeShuttingDown || lacksLeader(err)
+}
+
+// ledHereSoon is LedHereNow that waits for a replica which has just won its election. The old leader sends clients here
+// one commit before the new one serves.
+func (l *Log) ledHereSoon(ctx context.Context, tp api.TopicPartition) (*replicas.Replica, error) {
+	led, err := l.route.LedHereNow(tp)
+	if err == nil {
+		return led, nil
+	}
+	h := l.localReplica(tp)
+	if h == nil || time.Since(h.Elected()) >= clientBackoff {
+		return led, err
+	}
+	ctx, cancel := context.WithDeadline(ctx, h.Elected().Add(clientBackoff))
+	defer cancel()
+	return l.route.LedHere(ctx, tp)
+}
+
 // transferStarted is the zero time unless this broker's replica has started a leadership transfer.
 func (l *Log) transferStarted(tp api.TopicPartition) time.Time {
-	if p := l.route.Metadata.Latest().Find(tp); p != nil {
-		if h := l.route.Replicas().Get(p); h != nil {
-			if r := h.Open(); r != nil {
-				return r.TransferStarted()
-			}
+	if h := l.localReplica(tp); h != nil {
+		if r := h.Open(); r != nil {
+			return r.TransferStarted()
 		}
 	}
 	return time.Time{}
+}
+
+// localReplica is nil if this broker has no replica of the partition.
+func (l *Log) localReplica(tp api.TopicPartition) *replicas.Replica {
+	if p := l.route.Metadata.Latest().Find(tp); p != nil {
+		return l.route.Replicas().Get(p)
+	}
+	return nil
 }

@@ -76,7 +76,8 @@ type Replica struct {
 	suspended  sync.Map                  // task name to the error that suspended it; see contain.go
 	lastPiece  atomic.Pointer[time.Time] // when another broker last read from its files; see copyfiles.go
 
-	inflow atomic.Pointer[rate.Meter] // replaced when a leadership ends; see inflow.go
+	inflow  atomic.Pointer[rate.Meter] // replaced when a leadership ends; see inflow.go
+	elected atomic.Pointer[time.Time]  // see Elected
 }
 
 func newReplica(m *Manager, w wanted) *Replica {
@@ -166,6 +167,14 @@ func (h *Replica) Open() *partition.Replica {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.replica
+}
+
+// Elected returns when this replica last won an election, or the zero time. It serves one commit later.
+func (h *Replica) Elected() time.Time {
+	if t := h.elected.Load(); t != nil {
+		return *t
+	}
+	return time.Time{}
 }
 
 // Leads says that this replica leads and serves.
@@ -421,6 +430,10 @@ func (h *Replica) onEvent(e partition.Event, failure chan error) {
 		}
 	case partition.EventLeader:
 		h.m.cfg.Metrics.Elections.Inc()
+	case partition.EventLeaderChanged:
+		if string(e.LeaderID) == h.ServerID {
+			h.elected.Store(new(time.Now()))
+		}
 	case partition.EventNotLeader:
 		h.inflow.Store(new(rate.Meter))
 	}

@@ -46,6 +46,7 @@ func TestFetches(t *testing.T) {
 		{"a batch that stays invisible delays the response briefly", testLingerEnds},
 		{"partitions get room in order", testOrder},
 		{"a batch that does not fit ends the wait", testFullResponse},
+		{"an interrupt ends the wait", testInterrupt},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			s.T, s.c.T = t, t
@@ -209,4 +210,17 @@ func testFullResponse(s suite) {
 		s.Errorf("the fetch has waited for %s", *req.Waited)
 	}
 	s.expect(req, 1, 0)
+}
+
+func testInterrupt(s suite) {
+	s.c.CreateTopic("interrupted", 1, 1)
+	s.c.Produce("interrupted", 0, "x")
+	interrupt := make(chan struct{}, 1)
+	interrupt <- struct{}{}
+	req := request("interrupted", 1, 1)
+	req.Interrupt = interrupt
+	s.expect(req, 0)
+	if len(interrupt) > 0 {
+		s.Error("the fetch has waited until its time was up")
+	}
 }

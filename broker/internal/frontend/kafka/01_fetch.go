@@ -57,6 +57,7 @@ func (s *service) fetchInto(ctx context.Context, r *request, req *kmsg.FetchRequ
 	asked := s.toFetch(req, in)
 	places := in.places
 	asked.Rack, asked.KafkaListener = req.Rack, r.conn.listener
+	r.conn.validations.limitWait(&asked)
 	results, held, err := s.fetchHeld(ctx, asked)
 	out.lent.add(results)
 	out.held = held

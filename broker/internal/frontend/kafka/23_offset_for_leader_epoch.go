@@ -19,14 +19,16 @@ import (
 // Epoch 0 comes from an offset that was committed with the field unset (see checkEpoch). It ends where the log does.
 // Any earlier end would look like a truncation, and the consumer would read everything again.
 
-func (s *service) offsetForLeaderEpoch(ctx context.Context, _ *request, req *kmsg.OffsetForLeaderEpochRequest) reply {
+func (s *service) offsetForLeaderEpoch(ctx context.Context, r *request, req *kmsg.OffsetForLeaderEpochRequest) reply {
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
+	r.conn.validations.begin()
 	g := newCrew()
 	resp.Topics = make([]kmsg.OffsetForLeaderEpochResponseTopic, len(req.Topics))
 	for i := range req.Topics {
 		in, out := &req.Topics[i], &resp.Topics[i]
 		out.Topic, out.Partitions = in.Topic, make([]kmsg.OffsetForLeaderEpochResponseTopicPartition, len(in.Partitions))
 		for j := range in.Partitions {
+			r.conn.validations.last = &api.TopicPartition{Topic: in.Topic, Partition: in.Partitions[j].Partition}
 			g.do(func() {
 				out.Partitions[j] = s.epochEnd(ctx, in.Topic, &in.Partitions[j])
 			})
@@ -78,13 +80,13 @@ func (s *service) epochEnd(
 
 // searchEpoch returns the first offset in [from, to) whose batch has a later epoch, or to if there is none. It also
 // returns the epoch of the batch before that offset. If there is no such batch, that is the epoch asked for, as in
-// Kafka.
+// Kafka. The search begins near the end, which is in memory, and is where the last epoch ends after a leader has moved.
 func (s *service) searchEpoch(
 	ctx context.Context, tp api.TopicPartition, epoch int32, from, to record.Offset,
 ) (int32, record.Offset, error) {
 	found, end := epoch, to
-	for from < to {
-		middle := from + (to-from)/2
+	for stride := record.Offset(1); from < to; stride = min(4*stride, 1<<60) {
+		middle := max(from+(to-from)/2, to-stride)
 		h, err := s.batchAt(ctx, tp, middle)
 		switch {
 		case api.CodeOf(err) == api.CodeOffsetOutOfRange: // deleted meanwhile

@@ -84,6 +84,7 @@ type conn struct {
 	// overlapping is the API of the requests that may be in flight. It belongs to process.
 	overlapping int16
 	commits     commitQueue
+	validations validations
 	batching    *batching.Controller
 
 	mu    sync.Mutex
@@ -127,6 +128,7 @@ func newConn(s *Server, listener string, nc net.Conn) *conn {
 		news:     make(chan struct{}, 1),
 		batching: s.front.Batching.NewController(),
 	}
+	c.validations.queued = make(chan struct{}, 1)
 	c.ctx, c.cancel = context.WithCancel(s.stopping)
 	c.present, c.leave = context.WithCancel(s.aborting)
 	return c
@@ -237,6 +239,9 @@ func (c *conn) pass() error {
 	r, err := c.next()
 	if err != nil {
 		return err
+	}
+	if _, ok := r.msg.(*kmsg.OffsetForLeaderEpochRequest); ok {
+		c.validations.arrive()
 	}
 	c.requests <- r // process takes all
 	if r.large != nil {

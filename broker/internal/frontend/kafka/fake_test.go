@@ -119,6 +119,8 @@ func (f *fakeBroker) Fetch(ctx context.Context, req api.FetchRequest) ([]api.Fet
 		case <-changed:
 		case <-timer.C:
 			return out, nil
+		case <-req.Interrupt:
+			return out, nil
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
