@@ -160,7 +160,7 @@ func (b *Broker) handOverWhileAside() {
 	for b.awaitHealth() {
 		own := b.healthView().Of(b.cfg.ID)
 		if own.Aside && !own.DiskHangs() && (leads() || b.node.IsLeader()) {
-			b.handOver(b.ctx)
+			b.handOver(b.ctx, 0)
 			b.handOverByDetour()
 		}
 		b.health.handedOver.Store(own.Aside && !leads())

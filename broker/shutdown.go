@@ -22,6 +22,8 @@ const (
 	// told to stop at the same time hear of it one after the other, and the first would hand hundreds of leaderships to
 	// the last.
 	transfersPerRound = 2 * transfersAtOnce
+	// transferGapMax is how long the next transfer of a graceful stop waits for the one before it, at most.
+	transferGapMax = 50 * time.Millisecond
 )
 
 // Shutdown hands leaderships over, leaves the gossip and closes everything in order. It returns when all goroutines
@@ -54,7 +56,7 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	b.stopping.Store(true)
 	b.replicas.StandNoMore()
 	b.expectNoWorkers(ctx)
-	b.handOver(ctx)
+	b.handOver(ctx, b.transferGap())
 	if m := b.members.Load(); m != nil {
 		if err := m.Leave(ctx); err != nil {
 			b.log.Info("could not announce the shutdown; other brokers will detect it", "error", err)
@@ -62,7 +64,7 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	}
 	// What was on its way here when the hand-over ended has come by now; nothing more comes from those who know that
 	// this broker left.
-	b.handOver(ctx)
+	b.handOver(ctx, 0)
 	b.route.Notify()
 	b.stopFronts(ctx, 2*time.Second)
 	b.modules.Flush(ctx)
@@ -86,15 +88,27 @@ func (b *Broker) expectNoWorkers(ctx context.Context) {
 	}
 }
 
+// transferGap spreads the transfers of a graceful stop over at most a third of Timing.HandOver. Elections that run
+// together each take longer, and a client's request waits for the slowest of its partitions.
+func (b *Broker) transferGap() time.Duration {
+	led := 0
+	for _, h := range b.replicas.All() {
+		if h.Leads() {
+			led++
+		}
+	}
+	return min(transferGapMax, b.cfg.Timing.HandOver/3/time.Duration(max(led, 1)))
+}
+
 // handOver gives all leaderships away, several at a time, and again those that come back meanwhile: another broker may
 // just have begun to give this one a leadership that it prefers. What cannot be given away within Timing.HandOver is
-// left to an election.
-func (b *Broker) handOver(ctx context.Context) {
+// left to an election. Each transfer begins when the one before it has ended, or has taken gap.
+func (b *Broker) handOver(ctx context.Context, gap time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, b.cfg.Timing.HandOver)
 	defer cancel()
 	for ctx.Err() == nil {
 		routes := b.route.Wait()
-		if b.handOverOnce(ctx) == 0 {
+		if b.handOverOnce(ctx, gap) == 0 {
 			break
 		}
 		again := time.NewTimer(50 * time.Millisecond)
@@ -116,7 +130,7 @@ func (b *Broker) handOver(ctx context.Context) {
 
 // handOverOnce tries some leaderships once and says how many. Those that nobody can take do not count: of
 // partitions with a single replica, and where all others stop as well.
-func (b *Broker) handOverOnce(ctx context.Context) int {
+func (b *Broker) handOverOnce(ctx context.Context, gap time.Duration) int {
 	stopping := b.othersStopping(ctx)
 	var g errgroup.Group
 	g.SetLimit(transfersAtOnce)
@@ -133,7 +147,9 @@ func (b *Broker) handOverOnce(ctx context.Context) int {
 			continue
 		}
 		n++
+		turn, endTurn := context.WithTimeout(ctx, gap)
 		g.Go(func() error {
+			defer endTurn()
 			if r := h.Open(); r != nil && ctx.Err() == nil {
 				if err := r.TransferLeadership(ctx, &to); err != nil && ctx.Err() == nil {
 					b.log.Debug("transferring leadership", "partition", h.Name(), "error", err)
@@ -141,6 +157,7 @@ func (b *Broker) handOverOnce(ctx context.Context) int {
 			}
 			return nil
 		})
+		<-turn.Done()
 	}
 	_ = g.Wait()
 	return n

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"runtime"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -53,7 +55,38 @@ func TestClientsDoNotWaitForANewReplica(t *testing.T) {
 	})
 }
 
+func TestGracefulStopTransfersOneLeadershipAtATime(t *testing.T) {
+	withMoving(t, 3, func(m moving) {
+		const partitions = 12
+		_, err := m.admin.CreateTopic(m.Context(), client.TopicSpec{Name: "many", Partitions: partitions})
+		m.must(err)
+		time.Sleep(10 * second)
+		stopped := make(chan error, 1)
+		b := m.c.Nodes[0].Up()
+		go func() { stopped <- m.c.Nodes[0].Stop(time.Minute) }()
+		most := 0
+		for range 500 {
+			time.Sleep(milli / 2)
+			electing := 0
+			for p := range int32(partitions) {
+				if s, open := b.LocalReplica(api.TopicPartition{Topic: "many", Partition: p}); open && s.Leader == "" &&
+					s.State != raft.Shutdown {
+					electing++
+				}
+			}
+			most = max(most, electing)
+		}
+		m.must(<-stopped)
+		if most < 1 || most > 2 { // a transfer ends with the vote, a moment before the new leader is known
+			m.Errorf("%d partitions were without a leader at the same time", most)
+		}
+	})
+}
+
 func withMoving(t *testing.T, replicas int32, test func(moving)) {
+	// Two collections empty the pools, whose channels must not leave the bubble.
+	defer runtime.GC()
+	defer runtime.GC()
 	synctest.Test(t, func(t *testing.T) {
 		m := moving{T: t, c: NewCluster(rand.New(rand.NewPCG(1, 1)), 3, 3, hclog.NewNullLogger()),
 			tp: api.TopicPartition{Topic: "moving"}}
