@@ -32,8 +32,9 @@ func (c *config) tail(ctx context.Context, results *report) error {
 		return slices.ContainsFunc(trials, func(t trial) bool { return t.name == name })
 	}
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(16)) // each gate and each sleeping proxy occupies one
-	// The clients' optimising compiler would occupy a core whenever a fault leads them into new code.
-	c.tools.useOptions("-XX:TieredStopAtLevel=1")
+	// The clients' optimising compiler would occupy a core whenever a fault leads them into new code. Their
+	// collector would pause them every few seconds, and for long if it had to fault in fresh memory.
+	c.tools.useOptions("-XX:TieredStopAtLevel=1", "-Xms2G", "-Xmn1700M", "-XX:+AlwaysPreTouch")
 	defer c.tools.useOptions()
 	c.setup.operated = true
 	defer func() { c.setup = setup{} }()
