@@ -60,7 +60,7 @@ func testExportOfRanges(s suite) {
 	reader := s.user("export-reader", allow(api.OpRead, api.ResourceTopic, topic))
 	for query, want := range map[string]string{
 		"": "0@0 0@1 0@2 1@0 1@1 1@2 1@3", "from=1&until=2": "0@1 1@1", "from=1@1&until=1@3": "1@1 1@2",
-		"partition=0&from=-4h": "0@1 0@2", "from=-4h&until=-2h": "0@1 1@2", "from=99": "",
+		"partition=0&from=-4h": "0@1 0@2", "from=-4h&until=-2h": "0@1 1@2", "from=4": "", "from=-2h": "0@2 1@0 1@3",
 	} {
 		reader.exports("topic="+topic+"&"+query, want)
 	}
@@ -70,6 +70,7 @@ func testExportOfRanges(s suite) {
 		status int
 	}{
 		{reader, "from=0@1&until=1@2", http.StatusBadRequest}, {reader, "until=soon", http.StatusBadRequest},
+		{reader, "from=99", http.StatusBadRequest}, {reader, "from=-1h&until=-2h", http.StatusBadRequest},
 		{reader, "partition=2", http.StatusNotFound},
 		{s.user("export-viewer", allow(api.OpDescribe, api.ResourceTopic, topic)), "", http.StatusForbidden},
 		{s.user("export-nobody"), "", http.StatusNotFound}, {s.tenant("export"), "", http.StatusNotFound},

@@ -3,6 +3,7 @@ package console
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/client"
@@ -55,7 +56,8 @@ func testDeadLettersInOverview(s suite) {
 		}
 		return nil
 	})
-	if list, err := s.user("stops-outsider").client().Admin().Concerns(s.Context()); len(list) > 0 {
+	list, err := s.user("stops-outsider").client().Admin().Concerns(s.Context())
+	if err != nil || strings.Contains(fmt.Sprint(list), "stops-") {
 		s.Errorf("a user without permissions gets %+v, %v", list, err)
 	}
 }

@@ -83,9 +83,12 @@ func fullDisks(series []api.Series) (out []Concern) {
 	return out
 }
 
-// groupConcerns finds the stuck groups and those that fall behind. It returns none if their coordinators are down.
+// groupConcerns finds the stuck groups and those that fall behind.
 func groupConcerns(ctx context.Context, b api.Broker) []Concern {
-	series, _ := b.History(ctx, api.HistoryRequest{Type: api.ResourceGroup, Points: trendPoints})
+	series, err := b.History(ctx, api.HistoryRequest{Type: api.ResourceGroup, Points: trendPoints})
+	if err := cmp.Or(err, ctx.Err()); err != nil {
+		return unchecked("groups", err)
+	}
 	byGroup, lateMs := map[string][]api.Series{}, map[string]int64{}
 	for _, s := range series {
 		byGroup[s.Name] = append(byGroup[s.Name], s)
@@ -96,7 +99,10 @@ func groupConcerns(ctx context.Context, b api.Broker) []Concern {
 	if len(lateMs) == 0 {
 		return nil
 	}
-	groups, _ := b.ListGroups(ctx)
+	groups, err := b.ListGroups(ctx)
+	if err != nil {
+		return unchecked("groups", err)
+	}
 	// A group without members whose lag stays the same is no longer in use.
 	groups = slices.DeleteFunc(groups, func(g api.GroupSummary) bool {
 		_, grows := Growth(Sum(byGroup[g.Group], api.Lag, nil))
@@ -107,16 +113,22 @@ func groupConcerns(ctx context.Context, b api.Broker) []Concern {
 		return cmp.Or(cmp.Compare(min(y.Members, 1), min(x.Members, 1)), cmp.Compare(lateMs[y.Group], lateMs[x.Group]))
 	})
 	found := make([]Concern, min(len(groups), concernsMax))
+	errs := make([]error, len(found))
 	var wg panics.WaitGroup
 	for i := range found {
 		wg.Go(func() {
 			name := groups[i].Group
-			if d, err := b.DescribeGroup(ctx, name); err == nil {
+			d, err := b.DescribeGroup(ctx, name)
+			errs[i] = err
+			if err == nil {
 				found[i] = concernOfGroup(&d, Sum(byGroup[name], api.Lag, nil), time.Now())
 			}
 		})
 	}
 	wg.Wait()
+	if err := cmp.Or(errs...); err != nil {
+		found = append(found, unchecked("groups", err)...)
+	}
 	return slices.DeleteFunc(found, func(c Concern) bool { return c.What == "" })
 }
 
@@ -156,7 +168,7 @@ func concernOfGroup(d *api.GroupDescription, lag []int64, now time.Time) Concern
 func queueConcerns(ctx context.Context, b api.Broker) (out []Concern) {
 	found, err := readers.ConcernsOf(ctx, b)
 	if err != nil {
-		return []Concern{{What: "The queues could not be checked.", Next: "The cause: " + err.Error()}}
+		return unchecked("queues", err)
 	}
 	paused, letters := found.Paused.Entries, found.DeadLetters.Entries
 	for _, e := range paused[:min(len(paused), concernsMax)] {
@@ -186,6 +198,10 @@ func gotRecentLetters(ctx context.Context, b api.Broker, topic string) bool {
 	series, err := b.History(ctx,
 		api.HistoryRequest{Type: api.ResourceTopic, Name: topic, Points: int(recentLetters / api.HistoryStep)})
 	return err == nil && slices.ContainsFunc(Sum(series, api.ProducedBytes, nil), func(n int64) bool { return n > 0 })
+}
+
+func unchecked(what string, err error) []Concern {
+	return []Concern{{What: "The " + what + " could not be checked.", Next: "The cause: " + err.Error()}}
 }
 
 func commandOn(name string, words ...string) string {

@@ -80,3 +80,11 @@ func TestFullDisks(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+func TestUncheckedGroupsAreReported(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if got := groupConcerns(ctx, nightlyJobs{}); len(got) != 1 || got[0].What != "The groups could not be checked." {
+		t.Errorf("got %+v", got)
+	}
+}

@@ -145,7 +145,7 @@ func planReset(ctx context.Context, b Broker, f form) (plan, error) {
 	if req.Kind == api.ResetTimestamp {
 		soughtMs = req.Value
 	}
-	p.addLandings(ctx, b, resets, soughtMs)
+	p.addLandings(ctx, b, gaps, resets, soughtMs)
 	if d, err := b.DescribeGroup(ctx, req.Group); err == nil { // a reset can also create the group
 		p.noteMembers(&d)
 	}
@@ -177,6 +177,12 @@ func (f gapFinder) recordsBefore(tp api.TopicPartition, offset record.Offset) in
 		return 0
 	}
 	return partitions[tp.Partition].Gaps.Distance(partitions[tp.Partition].LogStart, offset)
+}
+
+// endsAt reports whether a partition that find has described has no record from an offset on.
+func (f gapFinder) endsAt(tp api.TopicPartition, offset record.Offset) bool {
+	partitions := f[tp.Topic]
+	return int(tp.Partition) < len(partitions) && partitions[tp.Partition].HighWatermark <= offset
 }
 
 func runReset(ctx context.Context, b Broker, f form) (string, error) {

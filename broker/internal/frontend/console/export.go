@@ -6,6 +6,7 @@ import (
 	"errors"
 	"mime"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -16,7 +17,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/properties"
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/proto/replay"
-	typed "github.com/flotilla-log/flotilla/proto/units"
 )
 
 // An export streams the lines of 'flotilla consume --read-committed -o json', partition by partition. It holds one
@@ -37,8 +37,7 @@ const (
 type exportRange struct {
 	api.TopicPartition
 	next, end record.Offset
-	// byTime selects the timestamps [fromMs, untilMs) within those offsets.
-	byTime          bool
+	// fromMs and untilMs also select by timestamp, unless they are replay.NoTime. Timestamps need not be in order.
 	fromMs, untilMs int64
 }
 
@@ -85,7 +84,7 @@ func (c *Console) export(w http.ResponseWriter, r *http.Request) {
 }
 
 func (c *Console) sendExport(q *request, d *download) error {
-	ranges, err := c.exportRanges(q, d.topic)
+	ranges, err := exportRanges(q, d.topic)
 	if err != nil {
 		return err
 	}
@@ -150,7 +149,7 @@ func (r *exportRange) read(ctx context.Context, b anywhere.Fetcher) (chunk []byt
 			r.next = one.Offset
 			return errChunkEnds
 		}
-		if r.byTime && (one.Timestamp < r.fromMs || one.Timestamp >= r.untilMs) {
+		if !r.selects(one.Timestamp) {
 			return nil
 		}
 		if exportSize(one) > exportRecordBytes {
@@ -168,6 +167,12 @@ func (r *exportRange) read(ctx context.Context, b anywhere.Fetcher) (chunk []byt
 	return chunk, err
 }
 
+func (r *exportRange) selects(ms int64) bool {
+	early := r.fromMs != replay.NoTime && ms < r.fromMs
+	late := r.untilMs != replay.NoTime && ms >= r.untilMs
+	return !early && !late
+}
+
 func exportSize(r *record.Record) int {
 	size := len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
@@ -177,7 +182,7 @@ func exportSize(r *record.Record) int {
 }
 
 // exportRanges fixes the ends of all partitions before the first record is sent.
-func (c *Console) exportRanges(q *request, topic string) ([]exportRange, error) {
+func exportRanges(q *request, topic string) ([]exportRange, error) {
 	ctx, cancel := context.WithTimeout(q.Context(), lookTimeout)
 	defer cancel()
 	partition := strings.TrimSpace(q.FormValue("partition"))
@@ -201,21 +206,51 @@ func (c *Console) exportRanges(q *request, topic string) ([]exportRange, error) 
 		}
 		count = 1
 	}
-	release, err := c.budgets.reserveScan(ctx, q.who)
-	if err != nil {
+	start, startErr := exportBoundOf(from)
+	stop, stopErr := exportBoundOf(until)
+	if err := cmp.Or(startErr, stopErr); err != nil {
 		return nil, err
 	}
-	defer release()
-	ranges, errs, now := make([]exportRange, count), make([]error, count), time.Now()
+	if stop.before(start) {
+		return nil, api.Errorf(api.CodeInvalidRequest, "the export would stop before its start")
+	}
+	ranges, reached, errs := make([]exportRange, count), make([]bool, count), make([]error, count)
 	eachOf(ctx, len(ranges), func(ctx context.Context, i int) {
 		ranges[i].TopicPartition = api.TopicPartition{Topic: topic, Partition: first + int32(i)}
-		errs[i] = ranges[i].resolve(ctx, q.broker, from, until, now)
+		reached[i], errs[i] = ranges[i].resolve(ctx, q.broker, start, stop)
 	})
-	return ranges, cmp.Or(errs...)
+	if err := cmp.Or(errs...); err != nil || slices.Contains(reached, true) {
+		return ranges, err
+	}
+	return nil, api.Errorf(api.CodeInvalidRequest, "offset %d is beyond the end", start.offset)
 }
 
-// resolve sets the range. from and until are offsets or times, or empty for the ends of the partition.
-func (r *exportRange) resolve(ctx context.Context, b Broker, from, until string, now time.Time) error {
+// exportBound is an offset, a time or neither. The part that was not given is -1.
+type exportBound struct {
+	offset record.Offset
+	ms     int64
+}
+
+func exportBoundOf(text string) (exportBound, error) {
+	if text == "" {
+		return exportBound{-1, replay.NoTime}, nil
+	}
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 0 {
+		return exportBound{record.Offset(n), replay.NoTime}, nil
+	}
+	ms, err := parseTime(text)
+	return exportBound{-1, ms}, err
+}
+
+func (b exportBound) before(other exportBound) bool {
+	if b.offset >= 0 {
+		return b.offset < other.offset
+	}
+	return b.ms != replay.NoTime && b.ms < other.ms
+}
+
+// resolve sets the range. It reports whether the partition reaches the offset to start at.
+func (r *exportRange) resolve(ctx context.Context, b Broker, from, until exportBound) (reached bool, _ error) {
 	list := func(kind api.PositionKind, ms int64) (record.Offset, error) {
 		found, err := b.ListOffsetAnywhere(ctx, r.TopicPartition,
 			api.Position{Kind: kind, Timestamp: ms, Isolation: record.ReadCommitted})
@@ -224,34 +259,19 @@ func (r *exportRange) resolve(ctx context.Context, b Broker, from, until string,
 	start, startErr := list(api.PositionEarliest, 0)
 	end, endErr := list(api.PositionLatest, 0)
 	if err := cmp.Or(startErr, endErr); err != nil {
-		return err
+		return false, err
 	}
-	offsetOf := func(text string, otherwise record.Offset) (_ record.Offset, ms int64, _ error) {
-		if text == "" {
-			return otherwise, replay.NoTime, nil
-		}
-		if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 0 {
-			return min(max(record.Offset(n), start), end), replay.NoTime, nil
-		}
-		ms, err := typed.ParseTime(text, now)
-		if err != nil {
-			return 0, 0, api.Errorf(api.CodeInvalidRequest, "%v", err)
-		}
-		found, err := list(api.PositionTimestamp, ms)
-		if found < 0 {
-			found = end
-		}
-		return min(found, end), ms, err
+	r.next, r.end, r.fromMs, r.untilMs = max(start, from.offset), end, from.ms, until.ms
+	if until.offset >= 0 {
+		r.end = min(end, until.offset)
 	}
-	r.next, r.fromMs, startErr = offsetOf(from, start)
-	r.end, r.untilMs, endErr = offsetOf(until, end)
-	if err := cmp.Or(startErr, endErr); err != nil || r.untilMs == replay.NoTime || r.end == end {
-		return err
+	if from.ms == replay.NoTime {
+		return from.offset <= end, nil
 	}
-	// A record with a wrong timestamp must not end the export early.
-	l, err := land(ctx, b, api.OffsetReset{TopicPartition: r.TopicPartition, To: r.end}, r.untilMs)
-	if l.Warning != "" {
-		r.end, r.byTime = end, true
+	found, err := list(api.PositionTimestamp, from.ms)
+	if found < 0 {
+		found = end
 	}
-	return err
+	r.next = found
+	return true, err
 }

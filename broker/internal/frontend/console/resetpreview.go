@@ -15,7 +15,7 @@ const landingsWait = 5 * time.Second
 
 // addLandings completes the rows of a reset's preview, one for each of resets, with the timestamp of the record that
 // is read next. soughtMs is replay.NoTime unless the reset is to a time.
-func (p *plan) addLandings(ctx context.Context, b Broker, resets []api.OffsetReset, soughtMs int64) {
+func (p *plan) addLandings(ctx context.Context, b Broker, topics gapFinder, resets []api.OffsetReset, soughtMs int64) {
 	ctx, cancel := context.WithTimeout(ctx, landingsWait)
 	defer cancel()
 	p.TimeColumn = len(p.Heads)
@@ -28,7 +28,7 @@ func (p *plan) addLandings(ctx context.Context, b Broker, resets []api.OffsetRes
 		case err != nil:
 			cell = "unknown"
 			unchecked++
-		case l.TimestampMs == replay.NoTime:
+		case l.TimestampMs == replay.NoTime && topics.endsAt(resets[i].TopicPartition, resets[i].To):
 			cell = "the end"
 		}
 		p.Rows[i] = append(p.Rows[i], cell)
