@@ -116,6 +116,8 @@ type run struct {
 	heal     context.CancelFunc
 
 	clockWasBehind atomic.Bool // a fault has set some broker's clock to before the true time
+	// complete has the directories of each partition at the time when all its replicas agreed.
+	complete map[history.Partition][]string
 
 	mu       sync.Mutex
 	timeline []string
@@ -219,6 +221,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"end of new clients", r.awaitNewcomers},
 		{"end of the reader in a rack", r.rackReaderCaughtUp},
 		{"replicas", r.same},
+		{"complete replicas", r.noteComplete},
 		{"compaction", r.compacted},
 		{"end of mirrors", r.checkMirrors},
 		{"promoted logs", r.checkPromotions},
@@ -794,6 +797,23 @@ func (r *run) intact(n *Node, dir string) error {
 	return err
 }
 
+// noteComplete has eachLog leave out the replicas that are added from now on. The balancer may begin a move at any
+// time, and the brokers may stop in the middle of it.
+func (r *run) noteComplete() error {
+	complete := map[history.Partition][]string{}
+	for _, n := range r.c.Members() {
+		err := r.eachLog(n, func(p history.Partition, dir string) error {
+			complete[p] = append(complete[p], dir)
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	r.complete = complete
+	return nil
+}
+
 // eachLog calls f with the directory of each replica that a machine has.
 func (r *run) eachLog(n *Node, f func(p history.Partition, dir string) error) error {
 	root, disk := filepath.Join(dataDir, "partitions"), n.Disk().mem
@@ -803,6 +823,9 @@ func (r *run) eachLog(n *Node, f func(p history.Partition, dir string) error) er
 		dir := filepath.Join(root, d.Name)
 		p, ok := r.partitionOfDir(d.Name)
 		if is, err := raftlog.IsLogDir(disk, dir); !ok || err != nil || !is {
+			continue
+		}
+		if complete, noted := r.complete[p]; noted && !slices.Contains(complete, dir) {
 			continue
 		}
 		if err := f(p, dir); err != nil {
