@@ -24,6 +24,8 @@ const (
 	transfersPerRound = 2 * transfersAtOnce
 	// transferGapMax is how long the next transfer of a graceful stop waits for the one before it, at most.
 	transferGapMax = 50 * time.Millisecond
+	// transferGapMin is the shortest gap that timers keep well enough.
+	transferGapMin = 5 * time.Millisecond
 )
 
 // Shutdown hands leaderships over, leaves the gossip and closes everything in order. It returns when all goroutines
@@ -56,7 +58,7 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	b.stopping.Store(true)
 	b.replicas.StandNoMore()
 	b.expectNoWorkers(ctx)
-	b.handOver(ctx, b.transferGap())
+	b.handOver(ctx, b.transferGap(ctx))
 	if m := b.members.Load(); m != nil {
 		if err := m.Leave(ctx); err != nil {
 			b.log.Info("could not announce the shutdown; other brokers will detect it", "error", err)
@@ -88,16 +90,24 @@ func (b *Broker) expectNoWorkers(ctx context.Context) {
 	}
 }
 
-// transferGap spreads the transfers of a graceful stop over at most a third of Timing.HandOver. Elections that run
+// transferGap spreads the transfers of a graceful stop over at most a third of the time left. Elections that run
 // together each take longer, and a client's request waits for the slowest of its partitions.
-func (b *Broker) transferGap() time.Duration {
+func (b *Broker) transferGap(ctx context.Context) time.Duration {
 	led := 0
 	for _, h := range b.replicas.All() {
 		if h.Leads() {
 			led++
 		}
 	}
-	return min(transferGapMax, b.cfg.Timing.HandOver/3/time.Duration(max(led, 1)))
+	left := b.cfg.Timing.HandOver
+	if deadline, ok := ctx.Deadline(); ok {
+		left = min(left, time.Until(deadline))
+	}
+	gap := left / 3 / time.Duration(max(led, 1))
+	if gap < transferGapMin {
+		return 0
+	}
+	return min(gap, transferGapMax)
 }
 
 // handOver gives all leaderships away, several at a time, and again those that come back meanwhile: another broker may
@@ -132,6 +142,7 @@ func (b *Broker) handOver(ctx context.Context, gap time.Duration) {
 // partitions with a single replica, and where all others stop as well.
 func (b *Broker) handOverOnce(ctx context.Context, gap time.Duration) int {
 	stopping := b.othersStopping(ctx)
+	asked := time.Now()
 	var g errgroup.Group
 	g.SetLimit(transfersAtOnce)
 	n := 0
@@ -141,6 +152,10 @@ func (b *Broker) handOverOnce(ctx context.Context, gap time.Duration) int {
 		}
 		if !h.Leads() {
 			continue
+		}
+		if gap > 0 && time.Since(asked) > 2*transferGapMax { // gaps make a round long
+			stopping = b.othersStopping(ctx)
+			asked = time.Now()
 		}
 		to, ok := h.Successor(stopping)
 		if !ok {

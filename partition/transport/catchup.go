@@ -76,10 +76,12 @@ func hasBacklog(args *raft.AppendEntriesRequest) bool {
 }
 
 // takesSlowLane tells whether a request outside a pipeline is paced. The end of a backlog is paced only while the lane
-// is much faster than the groups grow, because a follower that is nearly there must not fall behind again.
+// is much faster than the groups grow, because a follower that is nearly there must not fall behind again. It is
+// not paced in a group that cannot tell when its quorum waits.
 func (g *Group) takesSlowLane(args *raft.AppendEntriesRequest) bool {
 	const headroom = 4
-	return behind(args, 1) || hasBacklog(args) && headroom*g.t.growth.Load() < g.t.catchUpLimit()
+	mayPace := g.opts.Stalled != nil && headroom*g.t.growth.Load() < g.t.catchUpLimit()
+	return behind(args, 1) || mayPace && hasBacklog(args)
 }
 
 // errFar ends a pipeline; raft goes on request by request.
@@ -159,14 +161,38 @@ func (g *Group) enterSlowLane(c *conn) (leave func(), err error) {
 	if g.stalled() {
 		return func() {}, nil
 	}
+	needed, stop := g.whenStalled()
+	defer stop()
 	slots := g.t.peer(c.peer).catchUps
 	select {
 	case slots <- struct{}{}:
 		return func() { <-slots }, nil
+	case <-needed:
+		return func() {}, nil
 	case <-c.done:
 		return nil, c.failure()
 	case <-g.closed:
 		return nil, errStopped
+	}
+}
+
+// whenStalled returns a channel that is closed once the group stalls. Another goroutine polls for that, so that the
+// caller keeps its place in a queue. stop waits for that goroutine.
+func (g *Group) whenStalled() (stalled <-chan struct{}, stop func()) {
+	ended, stopped := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(ended)
+		for !g.stalled() {
+			select {
+			case <-time.After(catchUpTurn):
+			case <-stopped:
+				return
+			}
+		}
+	}()
+	return ended, func() {
+		close(stopped)
+		<-ended
 	}
 }
 

@@ -326,6 +326,19 @@ func TestStalledGroupIsNotThrottled(t *testing.T) {
 	})
 }
 
+func TestGroupThatStallsLeavesTheQueue(t *testing.T) {
+	var looks atomic.Int32
+	leader, _ := twoBrokers(t).groups(1, GroupOptions{Stalled: func() bool { return looks.Add(1) > 2 }}, GroupOptions{})
+	for range catchUpFrames {
+		leader.t.peer("2").catchUps <- struct{}{}
+	}
+	within(t, "the wait for a place", func() {
+		if _, err := leader.enterSlowLane(&conn{peer: "2"}); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // Over any stretch of virtual time no more passes than the rate, the burst and one reservation allow; and nearly all of
 // that does.
 func TestThrottleCountsBytes(t *testing.T) {
@@ -463,6 +476,7 @@ func TestBacklogOfFewEntriesIsPaced(t *testing.T) {
 		"the groups grow fast":      {size: large, age: time.Hour, commit: 8, growth: limit / 2},
 	} {
 		g := &Group{t: &Transport{cfg: Config{CatchUpBytesPerSecond: limit}}}
+		g.opts.Stalled = func() bool { return false }
 		g.t.committed.Store(uint64(c.growth))
 		g.t.adaptCatchUp(time.Second)
 		req := oldEntries(0, 8, c.size)

@@ -33,7 +33,7 @@ func (d *distance) observe(o *observation, r *Report) {
 	r.RoundTrip = majorityRoundTrip(o.roundTrips)
 	complete := !slices.Contains(o.roundTrips, 0)
 	r.PeerRoundTrip = o.ofMajority(func(r *Report) time.Duration { return r.RoundTrip })
-	if d.brokers != o.brokers {
+	if d.brokers != o.brokers && d.slower == 0 {
 		d.brokers, d.best = o.brokers, 0
 	}
 	if complete && (d.best == 0 || r.RoundTrip < d.best) {

@@ -224,7 +224,7 @@ func (u *rule) countHold(r *Report) {
 	case !r.Aside, r.Fault == Manual:
 		u.holdLeft = 0
 	case r.Fault == Recovering:
-		if u.slower == 0 && u.distance.slower == 0 { // or else it has not recovered
+		if u.slower == 0 { // or else the disk has not recovered
 			u.holdLeft -= step
 		}
 		r.ReturnsIn = u.holdLeft + step
