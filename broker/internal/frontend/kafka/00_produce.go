@@ -209,7 +209,7 @@ func (p *produced) appended(
 	if err != nil {
 		hint := p.hints.of(err)
 		part.CurrentLeader.LeaderID, part.CurrentLeader.LeaderEpoch = hint.id, hint.epoch
-		p.refuse(part, orOlder(produceCode(err), p.version, 11), err)
+		p.refuse(part, tracked.refusalCode(orOlder(produceCode(err), p.version, 11)), err)
 		var e *api.Error
 		if errors.As(err, &e) && e.TP != nil && p.tellsLogStart(e.Code) {
 			part.LogStartOffset = int64(e.LogStart)

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"hash/maphash"
+	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -54,6 +55,8 @@ type trackedBatch struct {
 	key    sequenceKey
 	end    sequencePosition
 	oldest bool
+	// renumbers says that the client would answer a gap before this batch with a new epoch.
+	renumbers bool
 }
 
 var sequenceSeed = maphash.MakeSeed()
@@ -82,6 +85,7 @@ func (u *unstoredBatches) arrive(
 	} else {
 		b.oldest = software != javaClient
 	}
+	b.renumbers = !b.oldest && isLibrdkafka(software)
 	if !tracked {
 		u.makeRoom()
 	}
@@ -124,6 +128,21 @@ func (p *produced) hint(b trackedBatch) idempotent.Hint {
 		return idempotent.Resumes
 	}
 	return idempotent.Follows
+}
+
+// isLibrdkafka recognises the software names of librdkafka and of the clients that wrap it.
+func isLibrdkafka(software string) bool {
+	return strings.Contains(software, "rdkafka") || strings.HasPrefix(software, "confluent-kafka-")
+}
+
+// refusalCode hides a gap that the refusal of an earlier batch on the connection may have left. librdkafka would resend
+// all its unacknowledged batches under a new epoch, and a former leader may have stored some of them. After a retriable
+// error it resends them as they are, and its oldest batch is told of a gap that remains.
+func (b trackedBatch) refusalCode(code int16) int16 {
+	if code == errOutOfOrderSequence && b.renumbers {
+		return errNotEnoughReplicas
+	}
+	return code
 }
 
 // unknownProducerCode is the code of a batch whose producer the partition does not know.

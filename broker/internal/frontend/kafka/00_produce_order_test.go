@@ -47,3 +47,21 @@ func TestOldestUnstoredBatch(t *testing.T) {
 		t.Errorf("the connection tracks %d partitions", len(u.ends))
 	}
 }
+
+// Sequence 3 was stored by a leader that could not answer. Its retry and 4 arrive during the election, and 5 after it.
+func TestGapBehindARefusedBatch(t *testing.T) {
+	for software, behind := range map[string]int16{"librdkafka": errNotEnoughReplicas,
+		"confluent-kafka-python": errNotEnoughReplicas, javaClient: errOutOfOrderSequence, "kgo": errOutOfOrderSequence} {
+		var u unstoredBatches
+		for _, step := range []struct {
+			sequence int32
+			want     int16
+		}{{3, errOutOfOrderSequence}, {4, behind}, {5, behind}, {5, errOutOfOrderSequence}} {
+			b := u.arrive(&kmsg.ProduceRequestTopic{Topic: "t"}, &kmsg.ProduceRequestTopicPartition{
+				Records: recordtest.Batch(1, 1, recordtest.Producer(7, 0, step.sequence))}, software)
+			if got := b.refusalCode(errOutOfOrderSequence); got != step.want {
+				t.Errorf("%s: a gap before sequence %d has code %d, want %d", software, step.sequence, got, step.want)
+			}
+		}
+	}
+}

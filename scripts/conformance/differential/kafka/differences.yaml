@@ -161,6 +161,14 @@
   untested: It needs a client that retries. The conformance suite has those.
   clients: TestProducersAfterRecreation, TestProducersAfterExpiry, TestProducersAfterOversizedFirstBatch
 
+- id: gap-behind-refusal
+  page: kafka.md
+  subject: A batch of librdkafka leaves a gap behind a refused batch on its connection
+  real: It gets `OUT_OF_ORDER_SEQUENCE_NUMBER`.
+  flotilla: It gets `NOT_ENOUGH_REPLICAS`.
+  reason: The client would begin a new epoch, and could store records twice.
+  untested: It needs an election between two retries. The simulation has those.
+
 - id: reserved-producer-ids
   page: kafka.md
   subject: Produce or WriteTxnMarkers with a [producer ID of the brokers](../reference/limits.md#idempotent-producers)
