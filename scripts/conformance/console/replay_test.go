@@ -116,7 +116,7 @@ func (p *tab) resetToTime(c *cluster, shown string) {
 
 func (p *tab) skipRecord(c *cluster) {
 	p.followIn("hours/0", "Skip one record")
-	p.sees("skips 1 record", "--partitions 0 --to shift:1")
+	p.sees("skips 1 record", "--partitions 0 --to offset:7")
 	p.follow("Reset offsets")
 	c.hasOffsets("night", 7, 0)
 

@@ -23,9 +23,10 @@ var groupActions = []action{
 			{Name: "partition", Label: "Partition", Kind: "number", Optional: true, Hint: "Empty: all partitions."},
 			{Name: "to", Label: "Reset to", Kind: "choice",
 				Options: []option{{"earliest", "the oldest record"}, {"latest", "the end"}, {"time", "a time"},
-					{"offset", "an offset or position"}, {"shift", "shift by a number of records (negative: backwards)"}}},
+					{"offset", "an offset or position"}, {"shift", "shift by a number of offsets (negative: backwards)"},
+					{"skip", "past the next record of one partition"}}},
 			{Name: "at", Label: "Time, offset or number", Kind: "text", Optional: true,
-				Hint: "Such as 2026-01-31 15:04 +01:00, or the position 2@5. To skip one record, shift by 1."},
+				Hint: "Such as 2026-01-31 15:04 +01:00, or the position 2@5."},
 		},
 	},
 	removeMemberAction,
@@ -112,6 +113,9 @@ func onlyTopicOf(ctx context.Context, b Broker, group string) (string, error) {
 }
 
 func planReset(ctx context.Context, b Broker, f form) (plan, error) {
+	if f["to"] == "skip" {
+		return planSkip(ctx, b, f)
+	}
 	req, words, err := f.reset(ctx, b, true)
 	if err != nil {
 		return plan{}, err
@@ -186,6 +190,9 @@ func (f gapFinder) endsAt(tp api.TopicPartition, offset record.Offset) bool {
 }
 
 func runReset(ctx context.Context, b Broker, f form) (string, error) {
+	if f["to"] == "skip" {
+		return runSkip(ctx, b, f)
+	}
 	req, _, err := f.reset(ctx, b, false)
 	if err != nil {
 		return "", err

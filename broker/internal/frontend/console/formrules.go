@@ -29,8 +29,9 @@ var fieldRules = map[string]fieldRule{
 		"unless the mode is a switchover"},
 }
 
-var resetPositionRule = fieldRule{"at", func(f form) bool { return f["to"] == "earliest" || f["to"] == "latest" },
-	`on a reset to the oldest record or to the end: change "Reset to", or clear the field`}
+var resetPositionRule = fieldRule{"at",
+	func(f form) bool { return f["to"] == "earliest" || f["to"] == "latest" || f["to"] == "skip" },
+	`on this kind of reset: change "Reset to", or clear the field`}
 
 // refuseUnused refuses a form with a value that the action would ignore.
 func (a *action) refuseUnused(f form) error {
