@@ -62,7 +62,7 @@ func aclCommand(verb string, a api.ACL) string {
 		return "# no command: the CLI has no flag for the resource type " + a.Type.String()
 	}
 	words := []string{"acl", verb, "--principal", a.Principal, "--operation", a.Operation.String(), "--" + a.Type.String()}
-	if verb == "add" { // a deletion needs the exact name
+	if verb == "add" { // a deletion has its name from nameToDelete
 		a.Name = aclName(a)
 	}
 	if a.Type != api.ResourceCluster {
@@ -167,11 +167,27 @@ func runAddACLs(ctx context.Context, b Broker, f form) (string, error) {
 
 // exactACL returns a filter without wildcards.
 func (f form) exactACL() (api.ACLFilter, error) {
-	a, err := f.acl(f["operation"], f["resource"], f["name"])
+	a, err := f.acl(f["operation"], f["resource"], cmp.Or(f[pinPrefix+"name"], f["name"]))
 	return api.ACLFilter{Type: a.Type, Name: &a.Name, Pattern: a.Pattern, Principal: &a.Principal, Host: &a.Host,
 		Operation: a.Operation, Permission: a.Permission}, err
 }
 
+// nameToDelete is aclName, unless one of the principal's entries is stored under that name. A deletion would find that
+// entry first.
+func nameToDelete(a api.ACL, all []api.ACL) string {
+	shown := aclName(a)
+	takesName := func(o api.ACL) bool { return o.Name == shown && o.Type == a.Type && o.Principal == a.Principal }
+	if shown == a.Name || slices.ContainsFunc(all, takesName) {
+		return a.Name
+	}
+	return shown
+}
+
+func aclsNamed(name string, all []api.ACL) []api.ACL {
+	return slices.DeleteFunc(slices.Clone(all), func(a api.ACL) bool { return a.Name != name })
+}
+
+// planDeleteACL reads a topic's name as the CLI does: first as it is stored, and then as applications use it.
 func planDeleteACL(ctx context.Context, b Broker, f form) (plan, error) {
 	exact, err := f.exactACL()
 	if err != nil {
@@ -180,18 +196,24 @@ func planDeleteACL(ctx context.Context, b Broker, f form) (plan, error) {
 	if err := requireAlterCluster(ctx, b); err != nil {
 		return plan{}, err
 	}
-	eitherPattern := exact
-	eitherPattern.Pattern = api.PatternAny
-	both, err := whole(b).DescribeACLs(ctx, eitherPattern)
+	anyName := exact
+	anyName.Name, anyName.Pattern = nil, api.PatternAny
+	similar, err := whole(b).DescribeACLs(ctx, anyName)
 	if err != nil {
 		return plan{}, err
+	}
+	both := aclsNamed(*exact.Name, similar)
+	if len(both) == 0 && exact.Type == api.ResourceTopic {
+		both = aclsNamed(input.ACLTopic(*exact.Name, f.isChecked("prefixed")), similar)
 	}
 	found := slices.DeleteFunc(slices.Clone(both), func(a api.ACL) bool { return a.Pattern != exact.Pattern })
 	if len(found) == 0 {
 		return plan{}, api.Errorf(api.CodeInvalidRequest, "there is no such ACL")
 	}
+	named := found[0]
+	named.Name = nameToDelete(named, similar)
 	p := plan{Text: "Deletes " + plural(len(found), "ACL") + ".", table: aclTable(found),
-		Command: aclCommand("delete", found[0])}
+		Command: aclCommand("delete", named), Pins: form{"name": found[0].Name}}
 	if exact.Pattern == api.PatternLiteral && len(both) > len(found) {
 		p.Command = "# no command: flotilla acl delete would also delete the prefixed ACL with this name"
 	}

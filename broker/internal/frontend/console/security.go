@@ -120,11 +120,13 @@ func aclsPage(q *request) (any, string, error) {
 	v := &inventory{Path: "/acls", Noun: "ACL", Heads: aclHeads, Command: command("acl", "list"),
 		Hint:    "An operation needs an ACL that allows it. An ACL that denies takes precedence.",
 		Actions: []anchor{formLink("Add ACLs", "add-acls")}}
-	all, v.Pager = choose(q, all, func(a api.ACL) string { return strings.Join(aclCells(a), " ") + "\n" + a.Name })
-	for _, a := range all {
+	var shown []api.ACL
+	shown, v.Pager = choose(q, all, func(a api.ACL) string { return strings.Join(aclCells(a), " ") + "\n" + a.Name })
+	for _, a := range shown {
 		v.Rows = append(v.Rows, inventoryRow{Cells: aclCells(a), Actions: []anchor{dangerLink("Delete", "delete-acl",
-			"principal", a.Principal, "operation", a.Operation, "resource", a.Type, "name", a.Name, "host", a.Host,
-			"prefixed", checkedIf(a.Pattern == api.PatternPrefixed), "deny", checkedIf(a.Permission == api.Deny))}})
+			"principal", a.Principal, "operation", a.Operation, "resource", a.Type, "name", nameToDelete(a, all),
+			"host", a.Host, "prefixed", checkedIf(a.Pattern == api.PatternPrefixed),
+			"deny", checkedIf(a.Permission == api.Deny))}})
 	}
 	return v, "", nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/flotilla-log/flotilla/broker/input"
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 	"github.com/flotilla-log/flotilla/proto/topicname"
@@ -89,7 +90,7 @@ func (d descriptionJSON) write(w io.Writer) {
 	}
 	t := cli.NewTable("SETTING", "VALUE")
 	for _, key := range slices.Sorted(maps.Keys(d.Settings)) {
-		t.Row(key, cli.Dash(d.Settings[key]))
+		t.Row(key, cli.Dash(input.ShownSetting(key, d.Settings[key])))
 	}
 	t.Write(w)
 }

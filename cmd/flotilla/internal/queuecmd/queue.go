@@ -127,7 +127,7 @@ func createQueue(ctx context.Context, a *cli.App, spec client.TopicSpec, dead st
 			cli.Printf(w, "created queue %s: %s, replication factor %d", t.Topic, cli.Count(len(t.Partitions), "partition"),
 				t.ReplicationFactor)
 			if dead != "none" {
-				cli.Printf(w, "; dead letters go to %s", dead)
+				cli.Printf(w, "; dead letters go to %s", topicname.Shown(dead))
 			}
 			fmt.Fprintln(w)
 		})

@@ -203,17 +203,29 @@ func eachACL(
 	})
 }
 
+// shownName returns the name that applications use for an entry's resource.
+func (e aclJSON) shownName() string {
+	name := e.Name
+	if e.Resource == "topic" {
+		name = input.ShownACLTopic(name, e.Prefixed)
+	}
+	if e.Prefixed {
+		name += "..."
+	}
+	if e.Resource == "topic" && input.ACLTopicWarning(e.Name) != "" { // it would look like an effective entry
+		name += " (matches nothing)"
+	}
+	return name
+}
+
 func writeACLs(w io.Writer, view []aclJSON) {
 	t := cli.NewTable("PRINCIPAL", "HOST", "MAY", "OPERATION", "RESOURCE", "NAME")
 	for _, e := range view {
-		may, name := "yes", e.Name
+		may := "yes"
 		if e.Deny {
 			may = "no"
 		}
-		if e.Prefixed {
-			name += "..."
-		}
-		t.Row(e.Principal, e.Host, may, e.Operation, e.Resource, name)
+		t.Row(e.Principal, e.Host, may, e.Operation, e.Resource, e.shownName())
 	}
 	t.Write(w)
 }

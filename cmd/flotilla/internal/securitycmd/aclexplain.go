@@ -123,7 +123,11 @@ func (e explanationJSON) write(w io.Writer) {
 	}
 	cli.Printf(w, "%s for %s\n", decisions[e.Allowed], who)
 	for _, c := range e.Checks {
-		cli.Printf(w, "\n%s %s %s: %s\n  %s\n", c.Operation, c.Resource, c.Name, decisions[c.Allowed], c.Text)
+		name := c.Name
+		if c.Resource == "topic" {
+			name = input.ShownACLTopic(name, false)
+		}
+		cli.Printf(w, "\n%s %s %s: %s\n  %s\n", c.Operation, c.Resource, name, decisions[c.Allowed], c.Text)
 		for _, entry := range c.ACLs {
 			cli.Printf(w, "  matches: %s\n", entry.sentence())
 		}
@@ -133,14 +137,11 @@ func (e explanationJSON) write(w io.Writer) {
 	}
 }
 
-// sentence writes an entry as the audit log does.
+// sentence writes an entry in the order of the audit log.
 func (e aclJSON) sentence() string {
-	permission, name := "allow", e.Name
+	permission, name := "allow", e.shownName()
 	if e.Deny {
 		permission = "deny"
-	}
-	if e.Prefixed {
-		name += "..."
 	}
 	return permission + " " + e.Principal + " " + e.Operation + " " + e.Resource + " " + name + " from " + e.Host
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/flotilla-log/flotilla/broker/input"
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
@@ -247,7 +248,9 @@ func alterTopic(
 					_, isSet := set[key]
 					return !isSet && !slices.Contains(unset, key) && (key != partitionsKey || partitions == 0)
 				})
-				maps.Copy(is, set)
+				for key, value := range set {
+					is[key] = input.ShownSetting(key, value)
+				}
 			}
 			cli.WriteChanges(w, "topic "+topic, was, is)
 		})
@@ -265,7 +268,7 @@ const partitionsKey = "partitions"
 func alterableValues(t *client.TopicDescription) map[string]string {
 	values := map[string]string{partitionsKey: fmt.Sprint(len(t.Partitions))}
 	for _, s := range t.Settings {
-		values[s.Key] = s.Value
+		values[s.Key] = input.ShownSetting(s.Key, s.Value)
 		if s.IsDefault {
 			values[s.Key] = cmp.Or(s.Value, "none") + " (default)"
 		}

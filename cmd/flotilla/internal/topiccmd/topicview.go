@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/flotilla-log/flotilla/broker/input"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 	"github.com/flotilla-log/flotilla/proto/topicname"
 )
@@ -70,7 +71,7 @@ func WriteTopic(w io.Writer, t *TopicJSON) {
 		if s.Default {
 			origin = "default"
 		}
-		settings.Row(s.Key, s.Value, origin)
+		settings.Row(s.Key, input.ShownSetting(s.Key, s.Value), origin)
 	}
 	settings.Write(w)
 	writePartitions(w, t.Partitions)
