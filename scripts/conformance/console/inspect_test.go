@@ -32,7 +32,9 @@ func (s *site) heldMessage(p *tab) {
 	p.follow("invoices")
 	p.seesRow("invoice 2", "held by consumer slow-printer of user app", "since")
 	p.lacks("holds the lock for")
-	p.followAt(`//tr[contains(., "slow-printer")]//a[starts-with(@href, "/connection")]`)
+	p.until("the consumer is listed", `document.getElementById("consumers").innerText.includes("slow-printer")`)
+	p.seesRow("events", "invoice.*")
+	p.followAt(`//tr[contains(., "held by consumer slow-printer")]//a[starts-with(@href, "/connection")]`)
 	p.sees("amqp")
 	p.seesRow(appUser, "printer")
 }

@@ -90,7 +90,8 @@ func (s *site) refresh(p *tab) {
 func (s *site) readOnly(*tab) {
 	p := s.logIn(readOnlyBroker, operatorUser)
 	for _, path := range []string{"/users", "/acls", "/tenants", "/backups", "/queue?name=invoices-failed",
-		"/topic?name=orders", "/mqtt/session?client=tablet", "/reader?topic=orders&kind=consumer-group&name=billing"} {
+		"/topic?name=orders", "/mqtt/session?client=tablet", "/reader?topic=orders&kind=consumer-group&name=billing",
+		"/group?name=ledger"} {
 		p.visit(path)
 		if link := ask[string](p, `document.querySelector('a[href^="/do"]')?.href ?? ""`); link != "" {
 			s.t.Errorf("%s offers %s", path, link)
@@ -140,6 +141,7 @@ var tour = []tourPage{
 	{"route-mqtt", "/route?kind=mqtt-topic&name=sensors/hall/temperature", false},
 	{"users", "/users", true}, {"acls", "/acls", true}, {"why", "/why?operation=read&resource=topic&name=orders", false},
 	{"quotas", "/quotas", false}, {"operate", "/operate", false},
+	{"skip", "/do?action=reset-offsets&group=ledger&partition=0&to=skip&plan=1", false},
 }
 
 var pluralOfOne = regexp.MustCompile(
