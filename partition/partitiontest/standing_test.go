@@ -31,7 +31,7 @@ func TestFollowersReplaceALeaderThatIsHeard(t *testing.T) {
 			defer release()
 			sick.Disk.Add(vfs.Rule{Op: vfs.OpSync, Until: held})
 			_ = l.try(sick, 2*time.Second) // the followers commit it, unless the machine is very busy
-			time.Sleep(time.Second) // transport.Config.LeaderLag
+			time.Sleep(time.Second)        // transport.Config.LeaderLag
 			if l.try(sick, 200*time.Millisecond) == nil {
 				t.Fatal("a leader whose disk lags beyond the limit has acknowledged a record")
 			}
