@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"maps"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -65,7 +66,7 @@ func (r remembered) newest(step, n int) []int64 {
 	}
 	for i := range points {
 		v := r.ring[(step-len(points)+1+i)%len(r.ring)]
-		points[i] = int64(v)
+		points[i] = int64(math.Round(float64(v)))
 		if v > 0 && v < 1 {
 			points[i] = 1 // a small rate must not look like none
 		}

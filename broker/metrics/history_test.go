@@ -32,3 +32,11 @@ func TestUnknownIsNotZero(t *testing.T) {
 		t.Errorf("%v", got)
 	}
 }
+
+// A step is never exactly as long as planned, so a steady rate is measured a little above or below its value.
+func TestRatesAreRounded(t *testing.T) {
+	r := remembered{ring: &ring{1.99, 2.01, 0.1, 0}}
+	if got, want := r.newest(3, 4), []int64{2, 2, 1, 0}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
