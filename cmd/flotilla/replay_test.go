@@ -131,7 +131,8 @@ func testRefusedImports(t replayTest) {
 	t.says(t.produce(cli.ExitBadData, rejected, `{"city":"Oslo"}`, "--json"), "unknown field", "omit --json")
 	t.says(t.produce(cli.ExitOK, stored, line, "--json"), "older than the topic's retention.ms")
 	t.says(t.produce(cli.ExitOK, stored, line), "produce --json")
-	for _, flags := range []string{"--keep-partitions", "--json --csv", "--json --key k", "--json --keep-partitions -p 0"} {
+	for _, flags := range []string{"--keep-partitions", "--json --csv", "--json --key k",
+		"--json --keep-partitions -p 0"} {
 		t.exits(cli.ExitUsage, strings.Fields("produce narrow "+flags)...)
 	}
 }
@@ -160,7 +161,8 @@ func testRanges(t replayTest) {
 
 func testWrongClock(t replayTest) {
 	t.years("clock", 2001, 2199, 2002, 2003, 2004)
-	const warning = "clock/1: the seek by time stops at offset 1, whose timestamp 2199-01-01T00:00:00.000Z is in the future"
+	const warning = "clock/1: the seek by time stops at offset 1, whose timestamp " +
+		"2199-01-01T00:00:00.000Z is in the future"
 	t.says(t.prints("group reset-offsets late --topics clock --to time:2003-01-01", "1 - 1 2199-01-01T00:00:00.000Z"),
 		warning)
 	t.consumes("clock --from time:2003-01-01 --until time:2004-01-01", "3 3")
