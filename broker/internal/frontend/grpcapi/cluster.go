@@ -109,6 +109,12 @@ func sameMetadata(a, b *pb.Metadata) bool {
 
 func (s *clusterService) Status(ctx context.Context, req *pb.StatusRequest) (*pb.StatusResponse, error) {
 	if req.GetConcerns() {
+		if brokerOf(ctx).AuthorizedOperations(api.ResourceCluster, api.ClusterName)&(1<<api.OpDescribe) == 0 {
+			// The status decides about such a caller. Others are spared its wait for unresponsive brokers.
+			if _, err := brokerOf(ctx).Status(ctx); err != nil {
+				return nil, toStatus(err)
+			}
+		}
 		resp := &pb.StatusResponse{}
 		for _, c := range overview.Concerns(ctx, brokerOf(ctx)) {
 			what := strings.ToValidUTF8(c.What, "?") // Kafka clients can give a group any name
