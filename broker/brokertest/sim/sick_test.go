@@ -33,7 +33,7 @@ func shapeOf(links string) string {
 func TestScenariosHaveEveryShapeOfFailedLinks(t *testing.T) {
 	covered, shapes := map[string]bool{}, map[string]bool{}
 	for _, p := range sickScenarios {
-		if s := p.Steps[0]; strings.HasSuffix(s.Fault, "-links") {
+		if s := p.Steps[0]; strings.HasSuffix(s.Fault, "-links") && s.Fault != "slow-links" {
 			covered[shapeOf(s.What)] = true
 		}
 	}
