@@ -76,7 +76,7 @@ func testOfflineGroup(s suite) {
 	starts("other", at("offline", 2), -1)
 	s.has(s.get(s.operator, "http", "/v1/topics/offline/records?group=old&offset=latest&partition=2"), `"offset":0`)
 	d, err := s.b.DescribeGroup(s.ctx, "old")
-	if s.must(err); len(d.Offsets) != 3 || d.Offsets[2].Lag < 2 {
+	if s.must(err); len(d.Offsets) != 4 || d.Offsets[3].Lag < 2 {
 		s.Errorf("the lag lacks the added partitions: %+v", d.Offsets)
 	}
 	s.ok(s.b.DeleteRecords(s.ctx, at("offline", 3), 1))
