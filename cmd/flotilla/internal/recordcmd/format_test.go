@@ -9,7 +9,7 @@ import (
 func sampleRecord() *Consumed {
 	return &Consumed{
 		Topic: "orders", Partition: 3, Offset: 42, TimestampMs: 1700000000123, Key: []byte("ada"), Value: []byte(`{"n":1}`),
-		Headers: []Header{{"trace", []byte("t1")}, {"empty", nil}},
+		Headers: []Header{{Key: "trace", Value: []byte("t1")}, {Key: "empty", Value: nil}},
 	}
 }
 
@@ -70,7 +70,7 @@ func FuzzFormat(f *testing.F) {
 
 func TestRecordJSON(t *testing.T) {
 	binary := sampleRecord()
-	binary.Key, binary.Value, binary.Headers = []byte{0xff}, nil, []Header{{"h", []byte{0xfe}}}
+	binary.Key, binary.Value, binary.Headers = []byte{0xff}, nil, []Header{{Key: "h", Value: []byte{0xfe}}}
 	for _, c := range []struct {
 		record *Consumed
 		want   string
