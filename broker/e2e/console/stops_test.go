@@ -1,6 +1,7 @@
 package console
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -57,7 +58,12 @@ func testDeadLettersInOverview(s suite) {
 		return nil
 	})
 	list, err := s.user("stops-outsider").client().Admin().Concerns(s.Context())
-	if err != nil || strings.Contains(fmt.Sprint(list), "stops-") {
+	if !errors.Is(err, client.CodeClusterNotAuthorized) || len(list) > 0 {
 		s.Errorf("a user without permissions gets %+v, %v", list, err)
+	}
+	monitor := s.user("stops-monitor", allow(api.OpDescribe, api.ResourceCluster, api.ClusterName))
+	list, err = monitor.client().Admin().Concerns(s.Context())
+	if err != nil || strings.Contains(fmt.Sprint(list), "stops-") {
+		s.Errorf("a user who may describe only the cluster gets %+v, %v", list, err)
 	}
 }
