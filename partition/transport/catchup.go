@@ -214,7 +214,13 @@ func (g *Group) unhurried(d time.Duration) bool {
 }
 
 // grew notes how much the group has committed since the last request, estimated by the newest entries at hand.
+// Old entries say little about the size of new ones, so they count only while no follower gets the new ones.
 func (g *Group) grew(args *raft.AppendEntriesRequest) {
+	if last := lastIndex(args); last >= args.LeaderCommitIndex {
+		g.liveEnd.Store(last)
+	} else if g.liveEnd.Load() >= args.LeaderCommitIndex {
+		return
+	}
 	for n := uint64(len(args.Entries)); n > 0; {
 		before := g.commit.Load()
 		if args.LeaderCommitIndex <= before {

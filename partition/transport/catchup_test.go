@@ -489,3 +489,44 @@ func TestBacklogOfFewEntriesIsPaced(t *testing.T) {
 		}
 	}
 }
+
+// An overestimate of the growth would raise the slow lane's rate, and end the pacing of backlogs.
+func TestBacklogDoesNotCountAsGrowth(t *testing.T) {
+	g := &Group{t: &Transport{}}
+	send := func(prev, commit uint64, size int) (bytes uint64) {
+		req := entry(prev, size)
+		req.LeaderCommitIndex = commit
+		g.grew(req)
+		return uint64(entryBytes(req.Entries))
+	}
+	send(100, 100, 1000)
+	send(0, 101, catchUpFrame)
+	want := send(101, 101, 1000)
+	if got := g.t.committed.Load(); got != want {
+		t.Errorf("beside a follower that keeps up, the group grew by %d bytes, want %d", got, want)
+	}
+	want += 2 * send(1, 103, catchUpFrame)
+	if got := g.t.committed.Load(); got != want {
+		t.Errorf("without that follower, the group grew by %d bytes, want %d", got, want)
+	}
+}
+
+func TestNoPipelineWithinABacklog(t *testing.T) {
+	opts := GroupOptions{Stalled: func() bool { return false }}
+	leader, follower := twoBrokers(t).groups(1, opts, GroupOptions{})
+	go func() {
+		for rpc := range takeN(follower, 2) {
+			rpc.Respond(success, nil)
+		}
+	}()
+	for prev, want := range []error{raft.ErrPipelineReplicationNotSupported, nil} {
+		req := entry(uint64(prev), catchUpFrame+1)
+		req.LeaderCommitIndex = 2
+		if err := leader.AppendEntries("2", "2", req, &raft.AppendEntriesResponse{}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := busy(leader).AppendEntriesPipeline("2", "2"); err != want {
+			t.Errorf("a pipeline after entry %d of 2: %v, want %v", prev+1, err, want)
+		}
+	}
+}

@@ -101,6 +101,7 @@ type Group struct {
 	busyUntil atomic.Int64           // pipelineIdle after commands were last sent, in the transport's clock
 	quietFrom atomic.Int64           // quietAfter after commands last came, likewise
 	commit    atomic.Uint64          // the highest commit index that raft has sent
+	liveEnd   atomic.Uint64          // where the last request ended that reached the commit index
 	expedited atomic.Int64           // until when any follower is expedited, in the transport's clock; see readers.go
 	readers   atomic.Int64           // until when this follower serves consumers, likewise
 	farMu     sync.Mutex             // innermost
@@ -226,7 +227,8 @@ func (g *Group) AppendEntries(
 	g.grew(args)
 	g.carries(target, args)
 	send := g.appendOnce
-	if g.takesSlowLane(args) {
+	paced := g.takesSlowLane(args)
+	if paced {
 		send = g.catchUp
 	}
 	err := send(id, target, args, resp)
@@ -238,7 +240,8 @@ func (g *Group) AppendEntries(
 	if err != nil {
 		return g.failure("append entries", target, err)
 	}
-	g.note(id, behind(args, 1))
+	backlogLeft := paced && lastIndex(args) < args.LeaderCommitIndex // a pipeline would not pace it
+	g.note(id, backlogLeft || behind(args, 1))
 	g.heard(id, args, resp)
 	return nil
 }
