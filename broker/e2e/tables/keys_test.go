@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/flotilla-log/flotilla/broker"
+	"github.com/flotilla-log/flotilla/broker/internal/tables"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/edit/edittest"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/settings"
 	"github.com/flotilla-log/flotilla/client"
@@ -190,4 +191,35 @@ func TestAKeyWithALogicalTypeKeepsTheStruct(t *testing.T) {
 		`{"field":"scale","type":"int32"},{"field":"value","type":"bytes"}]},"payload":{"scale":2,"value":"AQ=="}}`
 	s.send(pair(number, "a"), pair(embedded(`{"field":"id","type":"int32"}`, `{"id":1}`), "b"))
 	s.awaitColumns("t", "flotilla_key.scale flotilla_key.id", "2 -", "- 1")
+}
+
+// The first subject is that of a topic that was restored under another name.
+func TestKeysOfOtherSubjectsAreComparedByValue(t *testing.T) {
+	t.Parallel()
+	for _, subject := range []string{"earlier-key", "R", "t-R"} {
+		t.Run(subject, func(t *testing.T) {
+			s := startWithColumns(t)
+			s.createRaw("t", settings.UpsertKey, "true")
+			narrow := s.register(subject, client.Schema{Text: strings.Replace(avroID.Text, "long", "int", 1)})
+			wide := s.register(subject, avroID)
+			s.send(pair(narrow+avroLong(1), "old"), pair(narrow+avroLong(2), "old"),
+				pair(wide+avroLong(1), "new"), pair(wide+avroLong(2), ""))
+			s.awaitColumns("t", "value", "new")
+			s.awaitTable("t", "is certain", func(t tables.Table) bool { return t.Rows == 1 && t.Warning == "" })
+			s.send(pair("no schema", "other"))
+			s.awaitTable("t", "warns", func(t tables.Table) bool { return strings.Contains(t.Warning, "by their bytes") })
+		})
+	}
+}
+
+func TestLongsThatFitOtherSubjectsStayApart(t *testing.T) {
+	t.Parallel()
+	s := startWithColumns(t)
+	s.createRaw("t", settings.UpsertKey, "true")
+	narrow := s.register("other-key", client.Schema{Text: strings.Replace(avroID.Text, "long", "int", 1)})
+	wide := s.register("other-key", avroID)
+	s.send(pair(narrow+"\x00\x00\x01", "a"), pair(wide+"\x00\x00\x01", "b"),
+		pair(narrow+avroLong(100_000), "c"), pair(wide+avroLong(100_000), "d"))
+	s.awaitColumns("t", "value", "a", "b", "c", "d")
+	s.awaitTable("t", "is certain", func(t tables.Table) bool { return t.Rows == 4 && t.Warning == "" })
 }

@@ -108,6 +108,20 @@ func TestReconversionOfKeysWhoseSchemaWasUnknown(t *testing.T) {
 	s.awaitColumns("t", "flotilla_key.id id", "1 10", "- - !", "3 30")
 }
 
+// No row tells the table about the schema of the tombstone's key.
+func TestReconversionAfterATombstoneWithAnUnknownSchema(t *testing.T) {
+	t.Parallel()
+	s := startWithColumns(t)
+	s.c.CreateTopic("t", 1, 1, tableSettings(settings.Schema, settings.UpsertKey, "true")...)
+	s.send(pair(prefixOf(70)+avroLong(1), prefixOf(70)+avroLong(10)),
+		pair(prefixOf(71)+avroLong(1), ""), pair("last", "junk"))
+	s.awaitColumns("t", "id", "- !", "- !")
+	s.importSchema("t-key", 70, avroID)
+	if got := s.reconvert(0, 2, 2); !strings.Contains(got.Warning, "schema of some keys was unknown") {
+		t.Errorf("the table is %+v", got)
+	}
+}
+
 func TestReconversionWaitsForTheUpgrade(t *testing.T) {
 	t.Parallel()
 	s := start(t, builtinCatalog(t), 1, func(cfg *broker.Config) {

@@ -11,6 +11,7 @@
 //	connectjson  the records of Kafka Connect's JsonConverter
 //	debezium     the rows in Debezium's change events
 //	edit         position deletes and replaced files, in a new snapshot
+//	keyid        the identity of decoded keys
 //	upsert       the search for the rows that records supersede
 //	convert      a leader's conversion of records to files
 //	commit       the committer of a table, with the design and its invariants

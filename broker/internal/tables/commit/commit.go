@@ -101,6 +101,8 @@ type tableState struct {
 	refusedSpecs []refusedSpec
 	upkeep
 	reconversion reconversion
+	audit        audit
+	unstoredKeys keyProgress
 }
 
 // schedule says when the next round is due. Its times are those of the monotonic clock.
@@ -154,6 +156,7 @@ func (c *committer) step(ctx context.Context) time.Duration {
 		c.publish(ctx)
 		c.maintain(ctx)
 	}
+	c.auditKeys(ctx)
 	more := c.reconvert(ctx)
 	c.publish(ctx)
 	if c.stopped != "" || c.suspended {

@@ -21,7 +21,7 @@ type Config struct {
 	Budget  *convert.Budget
 	Now     func() time.Time
 	Logger  hclog.Logger
-	// Schemas finds the schemas of error rows that are converted again.
+	// Schemas finds the schemas of error rows that are converted again, and of the keys in an audit.
 	Schemas func(*convert.Request) convert.Schemas
 	// OrphanAge is the age at which a file that no snapshot has is deleted. 0: one day.
 	OrphanAge time.Duration
@@ -58,6 +58,8 @@ type Source struct {
 	Settings settings.Table
 	// Columns is set from feature.TableColumns on.
 	Columns bool
+	// KeyIDs is set from feature level 12 on. It allows flotilla.key_id, and the member keys of the progress.
+	KeyIDs bool
 	// Reconversion is the ID of an unfinished request to convert the error rows again, or empty.
 	Reconversion string
 	// Leaders has a broker ID for each partition. It is negative if the partition has no leader.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"reflect"
 	"slices"
@@ -108,13 +109,17 @@ func (e *engine) column(name string, node parquet.Node, others ...encoding.Encod
 // rewriteData leaves the delete files of the old data files in the table.
 func (e *engine) rewriteData(rows []edittest.Row) {
 	binary := parquet.Leaf(parquet.ByteArrayType)
-	root := parquet.Group{"v": e.column("v", parquet.Int(64)), "flotilla": e.column("flotilla", parquet.Group{
+	own := parquet.Group{
 		"error":     e.column("flotilla.error", parquet.String()),
 		"key":       e.column("flotilla.key", binary, &parquet.DeltaByteArray, &parquet.Plain),
 		"offset":    e.column("flotilla.offset", parquet.Int(64), &parquet.DeltaBinaryPacked),
 		"partition": e.column("flotilla.partition", parquet.Int(32)),
 		"raw":       e.column("flotilla.raw", binary),
-	})}
+	}
+	if _, ok := e.m.Schema().FindFieldByName("flotilla.key_id"); ok {
+		own["key_id"] = e.column("flotilla.key_id", binary, &parquet.DeltaByteArray)
+	}
+	root := parquet.Group{"v": e.column("v", parquet.Int(64)), "flotilla": e.column("flotilla", own)}
 	cell := func(value any, definition, column int) parquet.Value {
 		if value == nil {
 			definition--
@@ -124,7 +129,7 @@ func (e *engine) rewriteData(rows []edittest.Row) {
 	var encoded []parquet.Row
 	for _, r := range rows {
 		var row parquet.Row
-		for i, name := range []string{"error", "key", "offset", "partition", "raw"} {
+		for i, name := range slices.Sorted(maps.Keys(own)) {
 			row = append(row, cell(r.Columns["flotilla"].(map[string]any)[name], 2, i))
 		}
 		encoded = append(encoded, append(row, cell(r.Columns["v"], 1, len(row))))

@@ -68,7 +68,7 @@ func (c *committer) reconvert(ctx context.Context) (more bool) {
 		*r = reconversion{id: c.src.Reconversion, earlier: slices.Clone(c.calls.open)}
 	}
 	r.earlier = slices.DeleteFunc(r.earlier, func(k *call) bool { return !slices.Contains(c.calls.open, k) })
-	waits := len(r.earlier) > 0 || time.Now().Before(r.retryAt) || !c.mayMaintain()
+	waits := len(r.earlier) > 0 || time.Now().Before(r.retryAt) || !c.mayMaintain() || c.auditNeeded()
 	if r.id == "" || r.finished || waits {
 		return false
 	}
@@ -137,7 +137,7 @@ func (c *committer) reconvertTurn(ctx context.Context) error {
 	return err
 }
 
-// writeTurn returns no updates if the turn has changed neither a row nor a total.
+// writeTurn returns no updates if the turn has changed no row, total or warning.
 func (c *committer) writeTurn(ctx context.Context) (*reconvert.Turn, []format.Update, error) {
 	worker, err := c.Budget.Converter(ctx)
 	if err != nil {
@@ -155,7 +155,8 @@ func (c *committer) writeTurn(ctx context.Context) (*reconvert.Turn, []format.Up
 		return nil, nil, err
 	}
 	to, operation := c.progressAfter(turn), "overwrite"
-	if turn.Converted == 0 && to.ErrorRows == c.progress.ErrorRows {
+	sameDoubt := to.Upsert == nil || to.Upsert.keyDoubt() == c.progress.Upsert.keyDoubt()
+	if turn.Converted == 0 && to.ErrorRows == c.progress.ErrorRows && sameDoubt {
 		return turn, nil, nil
 	}
 	if turn.Converted == 0 {
@@ -166,6 +167,7 @@ func (c *committer) writeTurn(ctx context.Context) (*reconvert.Turn, []format.Up
 		return nil, nil, err
 	}
 	to.Sequence, to.CommittedMs = snapshot.SequenceNumber, snapshot.TimestampMs
+	c.rememberKeys(&to)
 	properties := format.SetProperties(map[string]string{ProgressProperty: to.encode()})
 	return turn, append(format.AddSnapshot(snapshot), properties), nil
 }
@@ -180,6 +182,11 @@ func (c *committer) turnConfig(ctx context.Context, worker *convert.Worker) (cfg
 		Charge: worker.ChargeMemory}, m)
 	if err != nil {
 		return cfg, err
+	}
+	if c.progress.Upsert != nil {
+		u := *c.progress.Upsert
+		u.addSurvey(c.reconversion.pass)
+		cfg.Uncompared = u.uncompared()
 	}
 	req := convert.Request{Schema: cfg.Read.Schema, Refused: c.refusedFor(m), Upsert: c.progress.Upsert != nil}
 	c.describeTopic(&req)
@@ -202,9 +209,15 @@ func (c *committer) progressAfter(turn *reconvert.Turn) progress {
 	to.subtractErrorRows(c.reconversion.id, turn.Converted, left)
 	if to.Upsert != nil {
 		to.Upsert.Deleted += turn.Dropped
-		to.Upsert.addKeySchemas(turn.Pass.KeySchemas, nil)
+		to.Upsert.acceptKeys(&turn.Result)
+		to.Upsert.addSurvey(&turn.Pass)
 	}
 	return to
+}
+
+func (u *upsertProgress) addSurvey(pass *reconvert.Pass) {
+	u.addKeySchemas(pass.KeySchemas, nil)
+	u.Keys.Revise(pass.Keys)
 }
 
 // commitTurn never repeats a request. The next turn finds out what has become of it.

@@ -17,7 +17,7 @@ const StartProperty = "flotilla.start"
 func (c *committer) findStart(ctx context.Context) (progress, error) {
 	var start progress
 	if c.src.Settings.Upsert {
-		start.Upsert = &upsertProgress{}
+		start.Upsert = &upsertProgress{Keys: keyProgress{Identified: c.src.KeyIDs, Audited: c.src.KeyIDs}}
 	}
 	start = start.continuedBy(&c.src)
 	req := convert.Request{AtEnd: c.src.Settings.StartAtEnd}

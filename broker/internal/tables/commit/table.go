@@ -76,6 +76,7 @@ func (c *committer) adopt(table *format.Table) error {
 		return failed("opening the table's location", err)
 	}
 	c.table, c.progress, c.files, c.stale = table, found, files, false
+	c.recallKeys()
 	return nil
 }
 
@@ -136,6 +137,9 @@ func (c *committer) create(ctx context.Context) (*format.Table, error) {
 		return nil, err
 	}
 	schema := columns.Base()
+	if start.Upsert != nil && start.Upsert.Keys.Identified {
+		schema = columns.UpsertBase()
+	}
 	if c.src.Settings.Mode == settings.Raw {
 		schema, _, err = columns.Evolve(schema, schema.HighestFieldID(), columns.Raw)
 		if err != nil {

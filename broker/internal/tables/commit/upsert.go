@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/tables/columns"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/convert"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/datafile"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/edit"
@@ -41,6 +42,9 @@ func (p *pending) acceptUpserts(result *convert.Result) {
 		return
 	}
 	p.removals = append(p.removals, result.Removals...)
+	if len(result.Files)+len(result.Removals) > 0 {
+		u.acceptKeys(result)
+	}
 	u.addKeySchemas(result.KeySchemas, result.UnknownKeyIDs)
 	for _, r := range result.Ranges {
 		p.changes += r.Rows + r.Removals
@@ -91,6 +95,10 @@ func (c *committer) writePending(ctx context.Context, p *pending) (format.Snapsh
 	if p.to.Upsert != nil && !c.lagging(p) {
 		p.to.Upsert.CaughtUp = true
 	}
+	if p.to.Upsert != nil && p.search == nil {
+		p.to.Upsert.Keys.useColumn(columns.KeyID(c.table.Metadata.Schema()))
+	}
+	c.rememberKeys(&p.to)
 	if p.changes == 0 && len(p.truncated) == 0 {
 		snapshot, err := c.writeSnapshot(ctx, c.files, c.table.Metadata, p.files)
 		return snapshot, p.to, err
@@ -182,7 +190,8 @@ func (p *pending) deleteRows(ctx context.Context, e *edit.Editor, worker *conver
 // edit begins a child of the current snapshot with the pending files, and the search if there is none yet.
 func (p *pending) edit(ctx context.Context, cfg datafile.Config, m *format.Metadata, worker *convert.Worker,
 ) (*edit.Editor, error) {
-	e, err := edit.Open(ctx, edit.Config{Files: cfg.Files, Pace: cfg.Pace, Charge: worker.ChargeMemory}, m)
+	e, err := edit.Open(ctx, edit.Config{Files: cfg.Files, Pace: cfg.Pace, Charge: worker.ChargeMemory,
+		KeyIDs: p.to.Upsert.Keys.comparison() == upsert.ByID}, m)
 	if err != nil {
 		return nil, err
 	}
@@ -196,12 +205,12 @@ func (p *pending) edit(ctx context.Context, cfg datafile.Config, m *format.Metad
 	if p.search != nil {
 		return e, nil
 	}
-	columns, err := datafile.FindRecordColumns(m.Schema())
+	ids, err := datafile.FindRecordColumns(m.Schema())
 	if err != nil {
 		return nil, err
 	}
-	changes := upsert.Changes{Files: p.files, Removals: p.removals, Truncated: p.truncated,
+	changes := upsert.Changes{Files: p.files, Removals: p.removals, Truncated: p.truncated, Comparison: p.to.Upsert.Keys.comparison(),
 		EarlierRemovals: p.to.Upsert.removalFiles(cfg.Files.Location()), Aliases: p.to.Upsert.aliases()}
-	p.search = upsert.NewSearch(changes, columns, cfg.MemoryBytes)
+	p.search = upsert.NewSearch(changes, ids, cfg.MemoryBytes)
 	return e, nil
 }

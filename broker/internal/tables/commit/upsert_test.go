@@ -22,7 +22,7 @@ import (
 
 func inUpsertWorld(t *testing.T, partitions int, test func(*world)) {
 	inWorld(t, partitions, func(w *world) {
-		w.src.Settings.Upsert = true
+		w.src.Settings.Upsert, w.src.KeyIDs = true, true
 		test(w)
 	})
 }

@@ -30,23 +30,27 @@ const benchSchema = `{"type":"record","name":"Account","fields":[{"name":"id","t
 {"name":"balance","type":"double"},{"name":"region","type":"string"},{"name":"mail","type":"string"},
 {"name":"address","type":"string"}]}`
 
+const benchKeySchema = `{"type":"record","name":"Key","fields":[{"name":"id","type":"long"}]}`
+
 // BenchmarkTable inserts keys in no order, and then updates as many at random. It has one worker with the default
 // memory, and a directory as its store. The rates include conversion, commits and the folding of deletes, and leave
 // out the making of the records. The peak is that of the live heap after a garbage collection.
 func BenchmarkTable(b *testing.B) {
 	for _, millions := range []int64{1, 10} {
-		for _, kind := range []string{"append", "upsert"} {
+		for _, kind := range []string{"append", "upsert", "upsert-key-schema"} {
 			b.Run(fmt.Sprintf("keys=%dM/%s", millions, kind), func(b *testing.B) {
 				for b.Loop() {
-					benchmarkTable(b, millions*1_000_000, kind == "upsert")
+					benchmarkTable(b, millions*1_000_000, kind)
 				}
 			})
 		}
 	}
 }
 
-func benchmarkTable(b *testing.B, keys int64, upsert bool) {
+func benchmarkTable(b *testing.B, keys int64, kind string) {
+	upsert := kind != "append"
 	t, peak := newBenchTable(b, keys, upsert), watchHeap()
+	t.src.Columns = kind == "upsert-key-schema"
 	b.ReportMetric(float64(keys)/t.take(keys).Seconds(), "inserts/s")
 	b.ReportMetric(float64(keys)/t.take(keys).Seconds(), "updates/s")
 	b.ReportMetric(t.take(10).Seconds()*1000, "ms/10-updates")
@@ -77,33 +81,39 @@ func watchHeap() (peak func() uint64) {
 
 // benchTable is a cluster whose one log makes its records when they are read.
 type benchTable struct {
-	b         *testing.B
-	src       Source
-	committer *committer
-	decoder   typed.Decoder
-	progress  Progress
-	keys      int64
+	b          *testing.B
+	src        Source
+	committer  *committer
+	decoder    typed.Decoder
+	keyDecoder typed.Decoder
+	progress   Progress
+	keys       int64
 	// end is that of the log, and making the time that its reads have taken.
 	end, making atomic.Int64
 }
 
 func newBenchTable(b *testing.B, keys int64, upsert bool) *benchTable {
 	t := &benchTable{b: b, keys: keys,
-		src: Source{ClusterID: "one", Topic: "t", Leaders: []int32{0}, Settings: settings.Of(nil)}}
+		src: Source{ClusterID: "one", Topic: "t", KeyIDs: true, Leaders: []int32{0}, Settings: settings.Of(nil)}}
 	t.src.Settings.Mode, t.src.Settings.CommitEvery, t.src.Settings.Upsert = settings.Schema, 0, upsert
-	parsed, err := schema.Parse(schema.Avro, benchSchema, nil)
-	if err == nil {
-		t.decoder, err = parsed.Decoder(nil)
-	}
-	if err != nil {
-		b.Fatal(err)
-	}
+	t.decoder, t.keyDecoder = benchDecoder(b, benchSchema), benchDecoder(b, benchKeySchema)
 	house := tablestest.NewWarehouse(b)
 	house.Store = objectstore.NewDir(b.TempDir())
 	t.committer = newCommitter(Config{Cluster: t, Catalog: house.Catalog, Open: house.Open,
 		Budget: convert.NewBudget(1, 256<<20)})
 	t.committer.step(b.Context())
 	return t
+}
+
+func benchDecoder(b *testing.B, text string) (decoder typed.Decoder) {
+	parsed, err := schema.Parse(schema.Avro, text, nil)
+	if err == nil {
+		decoder, err = parsed.Decoder(nil)
+	}
+	if err != nil {
+		b.Fatal(err)
+	}
+	return decoder
 }
 
 // take appends records, and returns the time that the table has needed for them.
@@ -142,6 +152,14 @@ func (t *benchTable) Decoder(_ context.Context, _ *record.Header, r *record.Reco
 	return t.decoder, r.Value, nil
 }
 
+func (t *benchTable) Key(_ context.Context, _ *record.Header, r *record.Record) (convert.Key, error) {
+	return convert.Key{Decoder: t.keyDecoder, Prefix: r.Key[:5], Payload: r.Key[5:], Encoding: "e"}, nil
+}
+
+func (*benchTable) ForeignKey(context.Context, *record.Record) (convert.Key, error) {
+	return convert.Key{}, nil
+}
+
 func (t *benchTable) Offsets(context.Context) (record.Offsets, error) {
 	end := record.Offset(t.end.Load())
 	return record.Offsets{Stable: end, HighWatermark: end}, nil
@@ -176,6 +194,9 @@ func (t *benchTable) fill(r *record.Record, offset int64) {
 		id = draw(t.keys)
 	}
 	r.Timestamp, r.Key = secondDay.UnixMilli()+offset/100, strconv.AppendInt(append(r.Key[:0], "account-"...), id, 10)
+	if t.src.Columns {
+		r.Key = binary.AppendVarint(append(r.Key[:0], 0, 0, 0, 0, 1), id)
+	}
 	v := binary.AppendVarint(binary.AppendVarint(binary.AppendVarint(r.Value[:0], id), r.Timestamp), draw(10))
 	v = binary.LittleEndian.AppendUint64(v, math.Float64bits(float64(draw(1_000_000))/100))
 	text := func(n int64, suffix string) {

@@ -17,14 +17,16 @@ import (
 )
 
 // This test has the faults of TestSimulation, and an engine that rewrites files and deletes rows. After each step, the
-// table must have exactly the latest records below its own positions.
+// table must have exactly the latest records below its own positions. Depending on the seed, all, half or none of the
+// keys have a schema and many spellings.
 func TestUpsertSimulation(t *testing.T) {
-	for seed := range *seeds {
+	for seed := range max(*seeds, 3) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			inUpsertWorld(t, 2, func(w *world) {
 				s := &simulation{world: w, random: rand.New(rand.NewPCG(seed, 1)),
 					faults: rand.New(rand.NewPCG(seed, 2)), open: map[transaction][]converttest.Row{}}
-				(&upsertModel{simulation: s, other: newEngine(w, seed), erased: map[string]bool{}}).run()
+				(&upsertModel{simulation: s, other: newEngine(w, seed), erased: map[string]bool{},
+					spelledKeys: []int{modelKeys, modelKeys / 2, 0}[seed%3], usual: map[string]string{}}).run()
 			})
 		})
 	}
@@ -37,10 +39,16 @@ type upsertModel struct {
 	values int
 	// erased has the rows that the engine has deleted.
 	erased map[string]bool
+	// The keys with numbers below spelledKeys have a schema. usual maps their spellings to the first.
+	spelledKeys int
+	usual       map[string]string
 }
+
+const modelKeys = 15
 
 func (s *upsertModel) run() {
 	s.cfg.OrphanAge, s.cfg.MaintainEvery = 4*time.Minute, 20*time.Second
+	s.src.Columns = true
 	s.src.Settings.CommitEvery = 3 * time.Second
 	s.src.Settings.Maintenance, s.src.Settings.SnapshotRetention = true, 20*time.Second
 	s.onCatalog, s.onConvert = s.unreliableCatalog, s.unreliableBroker
@@ -75,6 +83,21 @@ func (s *upsertModel) run() {
 	if p.Upsert.Conflict != nil || p.Upsert.Compacted || p.Upsert.Deleted == 0 || p.Missed != 0 {
 		s.Errorf("the progress is %s", p.encode())
 	}
+	if doubt := p.Upsert.keyDoubt(); (doubt != "") != (s.spelledKeys == modelKeys/2) {
+		s.Errorf("with %d spelled keys, the doubt is %q", s.spelledKeys, doubt)
+	}
+}
+
+func (s *upsertModel) drawKey(partition int32) string {
+	// Half of the keys differ only beyond the length of a bound.
+	padding, n := strings.Repeat("k", 20*s.random.IntN(2)), s.random.IntN(modelKeys)
+	if n >= s.spelledKeys {
+		return fmt.Sprintf("%s%d.%d", padding, n, partition)
+	}
+	name := fmt.Sprint(padding, partition)
+	key := spelled(name, n, s.random.IntN(spellings))
+	s.usual[key] = spelled(name, n, 0)
+	return key
 }
 
 func (s *upsertModel) produce() {
@@ -82,8 +105,7 @@ func (s *upsertModel) produce() {
 	var changes []string
 	for range 1 + s.random.IntN(8) {
 		s.values++
-		// Half of the keys differ only beyond the length of a bound.
-		key := fmt.Sprintf("%s%d.%d", strings.Repeat("k", 20*s.random.IntN(2)), s.random.IntN(15), t.partition)
+		key := s.drawKey(t.partition)
 		switch s.random.IntN(20) {
 		case 0, 1, 2, 3:
 			changes = append(changes, key)
@@ -131,6 +153,7 @@ func (s *upsertModel) compare() progress {
 	latest, next := map[string]string{}, p.next(len(s.logs))
 	for _, r := range s.committed {
 		key, _, hasValue := strings.Cut(r.Value, " ")
+		key = cmp.Or(s.usual[key], key)
 		if key == "-" {
 			key = r.Value
 		}

@@ -21,7 +21,8 @@ type upsertProgress struct {
 	KeySchemas []convert.KeySchema `json:"key_schemas,omitempty"`
 	Removals   []removalFile       `json:"removals,omitempty"`
 	// UnknownKeyIDs is that of convert.Result. It is kept until a key has a schema, since keys may only look like IDs.
-	UnknownKeyIDs [][]byte `json:"unknown_key_ids,omitempty"`
+	UnknownKeyIDs [][]byte    `json:"unknown_key_ids,omitempty"`
+	Keys          keyProgress `json:"keys,omitzero"`
 	// CaughtUp is set once a commit has had all partitions to their ends. Later records wait for it uncompacted.
 	CaughtUp bool `json:"caught_up,omitempty"`
 
@@ -100,14 +101,12 @@ func (p *progress) doubt(partitions int) string {
 		a, b := u.Conflict[0], u.Conflict[1]
 		return fmt.Sprintf("offset %d of partition %d and offset %d of partition %d have the same key, so their "+
 			"order is unknown; such a key keeps a row for each partition",
-			a.Offset, a.Partition, b.Offset, b.Partition)
+			a.Offset, a.Partition, b.Offset, b.Partition) + u.conflictCause()
 	case partitions > u.Partitions && p.hasRecords():
 		return fmt.Sprintf("the topic has grown from %d to %d partitions, so the order of a key's records is unknown "+
 			"if the key has moved; such a key keeps a row for each partition", u.Partitions, partitions)
-	case !u.keysComparable():
-		return "the schema of the keys has changed, so a key may have a row for each schema"
-	case u.UnmatchedKeys:
-		return "the schema of some keys was unknown, so a key may have a row for each schema ID"
+	case u.keyDoubt() != "":
+		return u.keyDoubt()
 	case u.PartlyTruncated:
 		return "a truncation has removed only the rows of its own partition, because its order in the others is unknown"
 	case p.Missed > 0:
@@ -143,6 +142,9 @@ func (c *committer) describeUpserts(p *Progress) {
 	}
 	if !wanted {
 		warn(fmt.Sprintf("the table keeps one row per key"+remedy, wanted))
+	}
+	if c.auditNeeded() && c.audit.problem.text != "" {
+		warn("the spellings of the table's keys could not be checked: " + c.audit.problem.text)
 	}
 	doubt := c.progress.doubt(len(c.src.Leaders))
 	if doubt != "" {

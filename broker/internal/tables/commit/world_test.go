@@ -64,7 +64,7 @@ func inWorld(t *testing.T, partitions int, test func(*world)) {
 			w.grow()
 		}
 		w.cfg = Config{Cluster: w, Catalog: catalog{w.house.Catalog, w}, Open: w.house.Open,
-			Budget: convert.NewBudget(1000, 64<<30)}
+			Budget: convert.NewBudget(1000, 64<<30), Schemas: func(*convert.Request) convert.Schemas { return &w.schemas }}
 		t.Cleanup(w.running.Wait)
 		test(w)
 	})

@@ -2,6 +2,7 @@ package connectjson
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -28,6 +29,14 @@ type Decoder struct {
 
 // Type implements typed.Decoder.
 func (d *Decoder) Type() *typed.Type { return d.root.Type }
+
+// Name returns that of the schema. As in Message.Encoding, the name of a string does not count.
+func (d *Decoder) Name() string {
+	if d.root.Kind == typed.String && !d.root.isText {
+		return ""
+	}
+	return cmp.Or(d.root.name, d.root.Source.Logical)
+}
 
 // Decode implements typed.Decoder.
 func (d *Decoder) Decode(payload []byte) (v typed.Value, err error) {

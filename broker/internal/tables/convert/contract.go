@@ -7,6 +7,7 @@ import (
 	"github.com/apache/iceberg-go"
 
 	"github.com/flotilla-log/flotilla/broker/internal/tables/format"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/keyid"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/settings"
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/proto/schema/typed"
@@ -90,8 +91,14 @@ type Result struct {
 	// Removals have the records that delete their keys. See datafile.Config.ForRemovals.
 	Removals   []format.DataFile `json:"removals,omitempty"`
 	KeySchemas []KeySchema       `json:"key_schemas,omitempty"`
-	// UnknownKeyIDs has the first bytes of keys that begin like a schema ID, and were not decoded. See AddUnknownKeyID.
+	// UnknownKeyIDs has the first bytes of keys that begin like a schema ID, and were not decoded or have a foreign
+	// schema. See AddUnknownKeyID.
 	UnknownKeyIDs [][]byte `json:"unknown_key_ids,omitempty"`
+	// Keys is valid if KeysCounted is set, and KeyIDs says that the files have flotilla.key_id. An older broker sets
+	// neither.
+	Keys        keyid.Census `json:"keys,omitzero"`
+	KeysCounted bool         `json:"keys_counted,omitempty"`
+	KeyIDs      bool         `json:"key_ids,omitempty"`
 }
 
 // Range is the part of one partition that a Result covers.

@@ -108,6 +108,7 @@ type call struct {
 	removals *datafile.Writer // only with Request.Upsert
 	schemas  Schemas
 	bindings bindings
+	encoders encoders
 	retained retained
 	needed   []string // the fingerprints of result.Needs
 	// lookups ends the searches for schemas early enough that the rows so far can still be uploaded.

@@ -5,10 +5,13 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"regexp"
 	"slices"
 
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/stored"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/columns"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/datafile"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/keyid"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/settings"
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/proto/schema/schemaid"
@@ -18,7 +21,10 @@ import (
 // KeySchemas is implemented by Schemas that also find the schemas of keys.
 type KeySchemas interface {
 	// Key takes a record with a key. It returns the zero Key if that has no usable schema. Its errors are temporary.
-	Key(context.Context, *record.Record) (Key, error)
+	Key(ctx context.Context, batch *record.Header, r *record.Record) (Key, error)
+	// ForeignKey is Key with the subjects of other topics and of other naming strategies. A binary key may fit such a
+	// schema by accident.
+	ForeignKey(context.Context, *record.Record) (Key, error)
 }
 
 // Key is a key with a schema.
@@ -27,52 +33,121 @@ type Key struct {
 	Decoder typed.Decoder
 	// Prefix has the bytes of the key before Payload.
 	Prefix, Payload []byte
-	// Encoding is that of KeySchema. It is empty if the key does not name its schema.
+	// Encoding is that of KeySchema.
 	Encoding string
+	// Assumed identifies a schema that the key does not name.
+	Assumed string
+	// Name and Syntax are for keyid.NewEncoder.
+	Name   string
+	Syntax keyid.Syntax
+	// InValue is set if the columns of the value include the key. Decoder then serves the value too.
+	InValue bool
+}
+
+// decodedKey has no Decoder if the key has no schema, or does not match it.
+type decodedKey struct {
+	Key
+	value   typed.Value
+	foreign bool
 }
 
 // keyPrefixBytesMax bounds KeySchema.Prefix.
 const keyPrefixBytesMax = 1024
 
-// identity returns the fields of the key's KeySchema. A prefix that is too long counts as an encoding of its own.
-func (k *Key) identity() (prefix []byte, encoding string) {
+// schema returns the key's KeySchema. A prefix that is too long counts as an encoding of its own.
+func (k *Key) schema() KeySchema {
 	if len(k.Prefix) <= keyPrefixBytesMax {
-		return k.Prefix, k.Encoding
+		return KeySchema{k.Prefix, k.Encoding}
 	}
 	sum := sha256.Sum256(k.Prefix)
-	return nil, fmt.Sprintf("prefix-%x", sum[:8])
+	return KeySchema{Encoding: fmt.Sprintf("prefix-%x", sum[:8])}
 }
 
 // fillKey gives a row the columns of its key. A key never makes an error row: flotilla.key has it in any case.
-func (c *call) fillKey(p *cursor, row *datafile.Row, e effect) {
-	if !c.keyMayHaveSchema(row.Record) {
-		return
-	}
-	key, err := c.findKey(row.Record)
-	if err != nil {
-		p.fail(fmt.Errorf("finding the schema of the key of offset %d: %w", row.Record.Offset, err))
-		return
-	}
-	if key.Decoder == nil {
-		c.noteUndecodedKey(row.Record.Key)
-		return
-	}
-	value, err := c.decode(key.Decoder, key.Payload)
-	if err != nil {
-		c.noteUndecodedKey(row.Record.Key)
-		return
-	}
-	if c.req.Upsert && key.Encoding != "" {
-		c.noteKeySchema(key.identity())
-	}
-	if e == addsRow && !value.Null {
-		_ = c.fillOwn(p, row, columns.Key, key.Decoder.Type(), value) // The columns of an incompatible key are null.
+func (c *call) fillKey(p *cursor, row *datafile.Row, key *decodedKey) {
+	if key.Decoder != nil && !key.value.Null && !key.foreign && !key.InValue {
+		_ = c.fillOwn(p, row, columns.Key, key.Decoder.Type(), key.value) // An incompatible key has null columns.
 	}
 }
 
-// noteUndecodedKey reports the schema ID with which a key seems to begin to the committer of an upsert table.
+// decodeKey returns only temporary errors.
+func (c *call) decodeKey(batch *record.Header, r *record.Record) (decodedKey, error) {
+	if !c.keyMayHaveSchema(r) {
+		return decodedKey{}, nil
+	}
+	key, err := c.findKey(batch, r)
+	if err != nil || key.Decoder == nil {
+		return decodedKey{}, err
+	}
+	key.value, err = c.decode(key.Decoder, key.Payload)
+	if err != nil {
+		key = decodedKey{}
+	}
+	return key, nil
+}
+
+// identify gives a row of an upsert table the ID of its key, and reports the key to the committer. It removes a key
+// that decodes to null, as Kafka's deserializers and converters do.
+func (c *call) identify(row *datafile.Row, key *decodedKey) {
+	census := &c.result.Keys
+	switch {
+	case row.Record.Key == nil:
+		return
+	case key.Decoder == nil:
+		c.noteUndecodedKey(row.Record.Key)
+		return
+	case key.value.Null:
+		row.Record.Key = nil
+		return
+	case key.foreign && key.Assumed == "":
+		census.Foreign++
+		c.noteUnknownKeyID(row.Record.Key)
+	case key.Assumed == "":
+		c.result.KeySchemas = AddKeySchema(c.result.KeySchemas, key.schema())
+	}
+	identity := c.encoders.of(&key.Key).Identify(key.value, key.Payload)
+	census.Note(identity, key.Assumed, key.Encoding)
+	row.KeyID = identity.ID
+}
+
+// encoders caches the encoders of keys, within the limits of bindings.
+type encoders struct {
+	byType map[*typed.Type]*keyid.Encoder
+	bytes  int
+}
+
+func (es *encoders) of(key *Key) *keyid.Encoder {
+	t := key.Decoder.Type()
+	if e := es.byType[t]; e != nil {
+		return e
+	}
+	if es.byType == nil || len(es.byType) >= bindingsMax || es.bytes >= bindingsBytesMax {
+		*es = encoders{byType: map[*typed.Type]*keyid.Encoder{}}
+	}
+	es.byType[t] = keyid.NewEncoder(key.Name, t, key.Syntax)
+	es.bytes += bindingBytes(t)
+	return es.byType[t]
+}
+
+// zonedFraction matches the end of a timestamp, which Debezium writes with and without trailing zeros.
+var zonedFraction = regexp.MustCompile(`:\d\d\.\d+Z`)
+
 func (c *call) noteUndecodedKey(key []byte) {
-	if !c.req.Upsert || len(key) == 0 || key[0] > 1 {
+	census := &c.result.Keys
+	census.Undecoded = true
+	if len(key) > 0 && key[0] <= 1 {
+		census.Misfits++
+	}
+	mayBeDebeziums := c.req.Debezium || c.req.Mode != settings.Raw && bytes.HasPrefix(key, []byte("{"))
+	if mayBeDebeziums && !census.Varies && bytes.IndexByte(key, 'Z') > 0 {
+		census.Varies = zonedFraction.Match(key)
+	}
+	c.noteUnknownKeyID(key)
+}
+
+// noteUnknownKeyID reports the schema ID with which a key seems to begin.
+func (c *call) noteUnknownKeyID(key []byte) {
+	if !c.req.Columns || len(key) == 0 || key[0] > 1 {
 		return
 	}
 	frame, err := schemaid.Parse(key, nil)
@@ -97,16 +172,27 @@ func (c *call) keyMayHaveSchema(r *record.Record) bool {
 		return false
 	}
 	_, inHeader := r.Header(schemaid.KeyHeader)
-	inKey := len(r.Key) > 0 && (r.Key[0] <= 1 || r.Key[0] == '{')
-	return inHeader || inKey || c.req.Mode == settings.Latest
+	_, fromPulsar := stored.SubjectVersion(r)
+	inKey := len(r.Key) > 0 && r.Key[0] <= 1 || bytes.HasPrefix(bytes.TrimSpace(r.Key), []byte("{"))
+	return inHeader || inKey || c.req.Mode == settings.Latest || fromPulsar && c.req.Upsert
 }
 
-func (c *call) findKey(r *record.Record) (Key, error) {
+// foreignMissesMax is the excess of misfits at which a call stops trying foreign schemas. Binary keys could
+// otherwise load every schema of the registry.
+const foreignMissesMax = 64
+
+func (c *call) findKey(batch *record.Header, r *record.Record) (decodedKey, error) {
 	c.worker.beginWait()
 	defer c.worker.endWait()
 	keys, ok := c.openSchemas().(KeySchemas)
 	if !ok {
-		return Key{}, nil
+		return decodedKey{}, nil
 	}
-	return keys.Key(c.lookups, r)
+	key, err := keys.Key(c.lookups, batch, r)
+	tryForeign := c.req.Upsert && c.result.Keys.Misfits < c.result.Keys.Foreign+foreignMissesMax
+	if err != nil || key.Decoder != nil || !tryForeign {
+		return decodedKey{Key: key}, err
+	}
+	key, err = keys.ForeignKey(c.lookups, r)
+	return decodedKey{Key: key, foreign: true}, err
 }

@@ -6,13 +6,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/tables/columns"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/datafile"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 const (
-	reasonKeySchema = "the schema of the key was unknown at first, and the table has keys of another schema, so a " +
-		"later record may have replaced or deleted this one"
+	reasonUncompared = "some keys were compared by their bytes, and the table has several schemas or spellings of " +
+		"keys, so a later record may have replaced or deleted this one"
 	reasonKeyedTruncation = "the record is a truncation with a key, which is not applied afterwards"
 )
 
@@ -48,18 +49,30 @@ type Outcome struct {
 	Deletes bool
 }
 
+// Uncompared selects the error rows of an upsert table that a later record with another spelling of their key may have
+// missed. Keys without a schema have one spelling, and are never selected.
+type Uncompared int
+
+// The selections.
+const (
+	NoKeys Uncompared = iota
+	// UndecodedKeys are those that were not decoded when their rows were written.
+	UndecodedKeys
+	AllKeys
+)
+
 // Convert returns datafile.ErrEvolve if the table must first evolve for the needs that Close returns. Other errors are
-// temporary. keySchemas counts those of an upsert table, including the ones that Survey has found.
-func (r *Reconverter) Convert(ctx context.Context, from *datafile.ErrorRow, keySchemas int) (Outcome, error) {
+// temporary.
+func (r *Reconverter) Convert(ctx context.Context, from *datafile.ErrorRow, uncompared Uncompared) (Outcome, error) {
 	if !hasRecord(from) {
 		return Outcome{Error: Text(errors.New(from.Error))}, nil
 	}
 	row, e, err := r.fill(from)
-	// Later records with other schemas of the key have not been compared with a key whose schema was unknown.
-	unmatched := !from.KeyDecoded && len(r.c.result.KeySchemas) > 0 && keySchemas > 1
+	hasSchema := row.KeyID != nil || len(r.c.result.UnknownKeyIDs) > 0
+	selected := uncompared == AllKeys || uncompared == UndecodedKeys && !from.KeyDecoded
 	switch {
-	case unmatched:
-		return Outcome{Error: reasonKeySchema}, nil
+	case hasSchema && selected:
+		return Outcome{Error: reasonUncompared}, nil
 	case err != nil:
 		return Outcome{}, err
 	case row.Error != "":
@@ -95,7 +108,7 @@ func hasRecord(row *datafile.ErrorRow) bool {
 	return row.Record.Value != nil && !strings.HasPrefix(row.Error, unreadablePrefix)
 }
 
-// fill leaves the schema of this row's key, if any, in the call's result.
+// fill leaves the schema or the unknown ID of this row's key, if any, in the call's result.
 func (r *Reconverter) fill(from *datafile.ErrorRow) (datafile.Row, effect, error) {
 	c := r.c
 	if c.began.IsZero() {
@@ -105,7 +118,7 @@ func (r *Reconverter) fill(from *datafile.ErrorRow) (datafile.Row, effect, error
 	if schemas, ok := c.openSchemas().(BatchSchemas); ok {
 		batch = schemas.BatchOf(&from.Record, from.Error)
 	}
-	c.result.KeySchemas = nil
+	c.result.KeySchemas, c.result.UnknownKeyIDs = nil, nil
 	p := &cursor{Range: &Range{Partition: from.Partition}}
 	row := datafile.Row{Partition: from.Partition, Record: &from.Record}
 	e := c.fill(p, &batch, &row)
@@ -121,8 +134,9 @@ func (r *Reconverter) fill(from *datafile.ErrorRow) (datafile.Row, effect, error
 // Full reports whether the Reconverter has used up the time or the files of one call, from its first row on.
 func (r *Reconverter) Full() bool { return !r.c.began.IsZero() && r.c.full() }
 
-// Close uploads the open files, and returns a result with only Files and Needs.
+// Close uploads the open files, and returns a result with only Files, Needs and the census of the keys.
 func (r *Reconverter) Close(ctx context.Context) (Result, error) {
 	files, err := r.c.writer.Close(ctx)
-	return Result{Files: files, Needs: r.c.result.Needs}, err
+	return Result{Files: files, Needs: r.c.result.Needs, Keys: r.c.result.Keys, KeysCounted: true,
+		KeyIDs: columns.KeyID(r.c.req.Schema) != 0}, err
 }

@@ -48,5 +48,6 @@ func valueBytes(v *typed.Value) int {
 func (c *call) limitDecoders() {
 	if c.retained.sum-c.retained.largest > retainedBytesMax {
 		c.schemas, c.bindings, c.retained = nil, bindings{}, retained{}
+		c.encoders = encoders{}
 	}
 }

@@ -155,13 +155,21 @@ func (c *call) write(ctx context.Context, p *cursor, row datafile.Row, id Record
 // fill gives a row the record's columns or an error. If it can do neither yet, it ends the range.
 func (c *call) fill(p *cursor, batch *record.Header, row *datafile.Row) effect {
 	c.limitDecoders()
+	key, err := c.decodeKey(batch, row.Record)
+	if err != nil {
+		p.fail(fmt.Errorf("finding the schema of the key of offset %d: %w", row.Record.Offset, err))
+		return addsRow
+	}
+	if c.req.Upsert {
+		c.identify(row, &key)
+	}
 	e, err := c.fillValue(p, batch, row)
 	if err != nil {
 		row.Error = Text(err)
 	}
 	// The key follows also if the table must evolve for the value, so that one new schema serves both.
-	if p.Problem == "" {
-		c.fillKey(p, row, e)
+	if p.Problem == "" && e == addsRow {
+		c.fillKey(p, row, &key)
 	}
 	return e
 }

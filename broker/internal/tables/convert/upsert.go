@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/flotilla-log/flotilla/broker/internal/tables/columns"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/datafile"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -78,7 +79,8 @@ func (c *call) closeWriters(ctx context.Context) (err error) {
 	if err != nil || !c.req.Upsert {
 		return err
 	}
-	c.result.Upsert = true
+	c.result.Upsert, c.result.KeysCounted = true, true
+	c.result.KeyIDs = columns.KeyID(c.req.Schema) != 0
 	c.result.Removals, err = c.removals.Close(ctx)
 	return err
 }
@@ -89,8 +91,11 @@ func (c *call) remove(ctx context.Context, p *cursor, row datafile.Row, id Recor
 		return c.write(ctx, p, row, id)
 	}
 	removal := record.Record{Offset: id.Offset, Timestamp: record.NoTimestamp, Key: row.Record.Key}
-	if err := c.removals.Write(ctx, datafile.Row{Partition: p.Partition, Record: &removal}); err != nil {
+	if err := c.removals.Write(ctx, datafile.Row{Partition: p.Partition, Record: &removal, KeyID: row.KeyID}); err != nil {
 		return err
+	}
+	if row.KeyID == nil {
+		c.result.Keys.UndecodedRemoval = true
 	}
 	p.Removals++
 	return c.pass(ctx, p, id)
@@ -108,11 +113,4 @@ func (c *call) pass(ctx context.Context, p *cursor, id RecordID) error {
 	p.last = id
 	p.To = Position{Next: id.Offset + 1, Last: &p.last}
 	return c.worker.Pace(ctx)
-}
-
-// noteKeySchema reports the schema of a key to the committer of an upsert table.
-func (c *call) noteKeySchema(prefix []byte, encoding string) {
-	if c.req.Upsert {
-		c.result.KeySchemas = AddKeySchema(c.result.KeySchemas, KeySchema{prefix, encoding})
-	}
 }

@@ -21,7 +21,7 @@ type ErrorRow struct {
 	Partition int32
 	Record    record.Record
 	Error     string
-	// KeyDecoded is set if the row has the columns of its key.
+	// KeyDecoded is set if the row has the ID or the columns of its key.
 	KeyDecoded bool
 }
 
@@ -44,6 +44,7 @@ func ScanErrors(ctx context.Context, cfg Config, f format.DataFile, first int64,
 const (
 	headerValuesLeaf = recordFields + iota
 	decodedKeyLeaf
+	keyIDLeaf
 	errorLeaves
 )
 
@@ -93,6 +94,9 @@ func findErrorLeaves(cfg *Config, root *parquet.Column) ([]*parquet.Column, erro
 	leaves[headerValuesLeaf] = firstLeafOf(root, header.Parts[1].ID)
 	if key := columns.Key.In(cfg.Schema); key.Type != nil {
 		leaves[decodedKeyLeaf] = firstLeafOf(root, key.ID)
+	}
+	if id := columns.KeyID(cfg.Schema); id != 0 {
+		leaves[keyIDLeaf] = findLeaf(root, id)
 	}
 	return leaves, nil
 }
@@ -147,6 +151,7 @@ func (r *errorReader) read(position int64) (found bool, err error) {
 		r.row.Record.Timestamp = micros / 1000
 	}
 	r.decodedKey.each(position, func(v parquet.Value) { r.row.KeyDecoded = v.DefinitionLevel() > 0 })
+	r.row.KeyDecoded = r.row.KeyDecoded || r.bytesAt(keyIDLeaf, position) != nil
 	r.row.Record.Headers, err = r.headersAt(position)
 	for _, c := range r.cursors {
 		if c != nil {

@@ -19,6 +19,8 @@ type file struct {
 	groups int
 	// filterBytes is the size of the Bloom filters, which are written with the footer.
 	filterBytes int64
+	// keyIDs counts the values of flotilla.key_id in the latest row group.
+	keyIDs int64
 	// stats has an entry for each counted leaf.
 	stats map[*column]*stats
 }
@@ -34,7 +36,7 @@ func newFile(l *layout, keyFilter bool) *file {
 	f := &file{layout: l, stats: map[*column]*stats{}}
 	options := writerOptions(l.schema)
 	if keyFilter {
-		options = append(options, keyFilterOptions(l)...)
+		options = append(options, f.keyFilterOptions()...)
 	}
 	for _, leaf := range l.leaves {
 		if leaf.Kind == typed.String || leaf.Kind == typed.Binary {
@@ -60,6 +62,9 @@ func (f *file) addGroup(ctx context.Context, cfg *Config, rows int64, fill func(
 		if err := w.finish(rows); err != nil {
 			return fmt.Errorf("write the column with the ID %d: %w", w.leaf.id, err)
 		}
+		if w.leaf == f.layout.keyID {
+			f.keyIDs = w.values
+		}
 	}
 	if _, err := group.Commit(); err != nil {
 		return fmt.Errorf("write a row group: %w", err)
@@ -67,7 +72,7 @@ func (f *file) addGroup(ctx context.Context, cfg *Config, rows int64, fill func(
 	f.rows += rows
 	f.groups++
 	if cfg.KeyFilter {
-		f.filterBytes += rows * keyFilterBytes
+		f.filterBytes += (rows + f.keyIDs) * keyFilterBytes
 		// parquet-go refers to the row group until it has written the filter, and would keep its columns' buffers.
 		clear(group.ColumnWriters())
 	}
@@ -115,9 +120,9 @@ type columnWriter struct {
 	// pace is called after each batch, because compressing a whole row group takes tens of milliseconds.
 	pace func() error
 	// fixedLength is that of a decimal that is stored as bytes.
-	fixedLength int
-	rows        int64
-	err         error
+	fixedLength  int
+	rows, values int64
+	err          error
 
 	batch    []parquet.Value
 	bytes    int
@@ -125,7 +130,7 @@ type columnWriter struct {
 }
 
 func (w *columnWriter) reset(leaf *column, out *parquet.ColumnWriter, s *stats) {
-	w.leaf, w.out, w.stats, w.rows = leaf, out, s, 0
+	w.leaf, w.out, w.stats, w.rows, w.values = leaf, out, s, 0, 0
 	if leaf.Precision > int64Precision {
 		w.fixedLength = decimalType(leaf.Precision).Length()
 	}
@@ -153,6 +158,7 @@ func (w *columnWriter) add(repetition, definition byte, value []byte) {
 	var v parquet.Value
 	if value != nil {
 		v = w.physical(value)
+		w.values++
 	}
 	w.batch = append(w.batch, v.Level(int(repetition), int(definition), w.leaf.first))
 	w.bytes += len(value)

@@ -20,8 +20,8 @@ const (
 	paceRows = 1024
 )
 
-// RecordColumns has the field IDs of some fields of the struct flotilla.
-type RecordColumns struct{ Key, Partition, Offset, Error int }
+// RecordColumns has the field IDs of some fields of the struct flotilla. KeyID is 0 if the table lacks it.
+type RecordColumns struct{ Key, KeyID, Partition, Offset, Error int }
 
 // FindRecordColumns fails if another program has changed the struct flotilla.
 func FindRecordColumns(s *iceberg.Schema) (RecordColumns, error) {
@@ -29,7 +29,7 @@ func FindRecordColumns(s *iceberg.Schema) (RecordColumns, error) {
 	if err != nil {
 		return RecordColumns{}, err
 	}
-	return RecordColumns{Key: m.Parts[keyField].ID, Partition: m.Parts[partitionField].ID,
+	return RecordColumns{Key: m.Parts[keyField].ID, KeyID: columns.KeyID(s), Partition: m.Parts[partitionField].ID,
 		Offset: m.Parts[offsetField].ID, Error: m.Parts[errorField].ID}, nil
 }
 
@@ -92,8 +92,8 @@ func ScanKeys(ctx context.Context, cfg Config, f format.DataFile, scan KeyScan, 
 func scanKeys(ctx context.Context, cfg *Config, f format.DataFile, scan *KeyScan, visit func(*KeyRows)) (err error) {
 	defer recoverCorruption(&err)
 	p, err := openProjection(ctx, cfg.Files, f, scan.Columns.Key, scan.Columns.Partition, scan.Columns.Offset)
-	if errors.Is(err, errNoColumn) && !format.IsOwn(f.URI) {
-		return nil // Another program has added rows that are no records.
+	if errors.Is(err, errNoColumn) && (!format.IsOwn(f.URI) || scan.Columns.Key == scan.Columns.KeyID) {
+		return nil // Another program has added rows that are no records, or the column flotilla.key_id.
 	}
 	if err != nil {
 		return err
@@ -167,8 +167,21 @@ func (s *KeyScan) passesFilter(p *projection, g rowGroup, filters *readAhead) (b
 }
 
 // keyFilterOptions puts the filters of all row groups before the footer, so that few requests read them.
-func keyFilterOptions(l *layout) []parquet.WriterOption {
+func (f *file) keyFilterOptions() []parquet.WriterOption {
+	l := f.layout
 	key := l.byID[l.record.Parts[keyField].ID]
-	return []parquet.WriterOption{parquet.BloomFilters(parquet.SplitBlockFilter(8*keyFilterBytes, key.path...)),
+	filters := []parquet.BloomFilterColumn{parquet.SplitBlockFilter(8*keyFilterBytes, key.path...)}
+	if l.keyID != nil {
+		filters = append(filters, keyIDFilter{parquet.SplitBlockFilter(8*keyFilterBytes, l.keyID.path...), f})
+	}
+	return []parquet.WriterOption{parquet.BloomFilters(filters...),
 		parquet.DeferBloomFiltersWithBuffers(parquet.NewBufferPool())}
 }
+
+// keyIDFilter takes no space for nulls, so it costs a table without key schemas almost nothing.
+type keyIDFilter struct {
+	parquet.BloomFilterColumn
+	file *file
+}
+
+func (k keyIDFilter) Size(int64) int { return k.BloomFilterColumn.Size(max(k.file.keyIDs, 1)) }

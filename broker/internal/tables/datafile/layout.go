@@ -23,6 +23,8 @@ type layout struct {
 	schema *parquet.Schema
 	// record maps columns.Record to its columns.
 	record columns.Mapping
+	// keyID is nil if the table lacks flotilla.key_id.
+	keyID *column
 	// own has nil for each columns.Own that the file lacks.
 	own [columns.Owns]*column
 }
@@ -62,6 +64,9 @@ func newLayout(s *iceberg.Schema) (*layout, error) {
 		return nil, fmt.Errorf("the table has %d columns, and a file at most %d", len(l.leaves), parquet.MaxColumnIndex)
 	}
 	l.schema = parquet.NewSchema("table", root)
+	if id := columns.KeyID(s); id != 0 {
+		l.keyID = l.byID[id]
+	}
 	for own := range columns.Owns {
 		if f := own.In(s); f.Type != nil {
 			l.own[own] = l.byID[f.ID]

@@ -39,7 +39,9 @@ func (w *Writer) BindOwn(own columns.Own, t *typed.Type) (*Binding, error) {
 }
 
 // isOwn reports whether a column is one that no payload fills.
-func (l *layout) isOwn(c *column) bool { return c.id == l.record.ID || slices.Contains(l.own[:], c) }
+func (l *layout) isOwn(c *column) bool {
+	return c.id == l.record.ID || c == l.keyID || slices.Contains(l.own[:], c)
+}
 
 func (s *shredder) addOwn(row *Row) error {
 	for i, c := range s.layout.own {

@@ -159,6 +159,10 @@ func (s *shredder) addRecord(row *Row) {
 		s.recordValues[errorField], s.recordValues[rawField] = s.validText(row.Error), nullable(r.Value)
 	}
 	s.add(&s.record, &typed.Value{Items: s.recordValues[:]}, 0)
+	if c := s.layout.keyID; c != nil {
+		id := nullable(row.KeyID)
+		s.add(&bound{column: c}, &id, 0)
+	}
 	// The other headers follow one by one, because their values would take a hundred times their size in a record.
 	list := &s.record.parts[headersField]
 	for _, h := range r.Headers[len(first):] {

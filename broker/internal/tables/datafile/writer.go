@@ -49,7 +49,7 @@ type Config struct {
 	MemoryBytes, FileBytes int64
 	// TableUUID gives the files their format.FileTag.
 	TableUUID string
-	// KeyFilter gives each row group a Bloom filter of flotilla.key.
+	// KeyFilter gives each row group Bloom filters of flotilla.key and flotilla.key_id.
 	KeyFilter bool
 	// Pace, if it is not nil, is called after each piece of work on a file, and may block.
 	Pace func(context.Context) error
@@ -139,6 +139,8 @@ func (w *Writer) Bind(t *typed.Type) (*Binding, error) {
 type Row struct {
 	Partition int32
 	Record    *record.Record
+	// KeyID is for flotilla.key_id, if the table has that column.
+	KeyID []byte
 	// Binding is nil for a tombstone and for an error. Otherwise Value has its type.
 	Binding *Binding
 	Value   typed.Value

@@ -34,6 +34,8 @@ type Config struct {
 	Pace func(context.Context) error
 	// Charge, if it is not nil, is given the MemoryBytes of the new Editor.
 	Charge func(bytes int64)
+	// KeyIDs gives each File the bounds of flotilla.key_id in place of those of flotilla.key.
+	KeyIDs bool
 }
 
 // File is a data file or a delete file.
@@ -76,6 +78,9 @@ func Open(ctx context.Context, cfg Config, m *format.Metadata) (*Editor, error) 
 	columns, err := datafile.FindRecordColumns(m.Schema())
 	if err != nil {
 		return nil, err
+	}
+	if cfg.KeyIDs {
+		columns.Key = columns.KeyID
 	}
 	child, err := snapshots.NewChild(ctx, cfg.Files, m)
 	if err != nil {

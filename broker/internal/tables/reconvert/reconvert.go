@@ -24,6 +24,7 @@
 //  2. The new row has the key, partition and offset of the old one, so the same records supersede it.
 //  3. The Pass only saves work. If it is lost, or a file is rewritten, the remaining error rows are tried once more.
 //  4. Rows that stay are counted by live file, so a rewrite does not count them twice.
+//  5. An error row stays if a later record may have had its key without being compared with it.
 package reconvert
 
 import (
@@ -38,6 +39,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/tables/convert"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/datafile"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/edit"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/keyid"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -51,9 +53,10 @@ var errTurnOver = errors.New("the turn is over")
 type Pass struct {
 	// Below has the offset of each partition from which on rows are newer than the request, and are not tried.
 	Below []record.Offset
-	// Surveying is set during the survey, which adds to KeySchemas and Truncated.
+	// Surveying is set during the survey, which adds to KeySchemas, Keys and Truncated.
 	Surveying  bool
 	KeySchemas []convert.KeySchema
+	Keys       keyid.Census
 	// Truncated has, for some partitions, the offset after the latest truncation.
 	Truncated map[int32]record.Offset
 	// LastError is that of the last row that has failed again.
@@ -87,6 +90,8 @@ type Config struct {
 	Rows   *convert.Reconverter
 	// Read is for datafile.ScanErrors.
 	Read datafile.Config
+	// Uncompared selects error rows that must stay.
+	Uncompared convert.Uncompared
 	// Limit is the time after which the turn ends.
 	Limit time.Duration
 }
@@ -130,6 +135,9 @@ func (p *Pass) Run(ctx context.Context, cfg Config) (*Turn, error) {
 	t.Result, err = cfg.Rows.Close(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if t.Pass.Surveying {
+		t.Pass.Keys.Add(t.Result.Keys)
 	}
 	var written int64
 	for _, f := range t.Result.Files {
@@ -240,7 +248,7 @@ func (p *Pass) AddKeySchemas(schemas []convert.KeySchema) {
 }
 
 func (t *Turn) convertRow(ctx context.Context, row *datafile.ErrorRow, s *scanned, converted datafile.RowSet) error {
-	outcome, err := t.cfg.Rows.Convert(ctx, row, len(t.Pass.KeySchemas))
+	outcome, err := t.cfg.Rows.Convert(ctx, row, t.cfg.Uncompared)
 	switch {
 	case err != nil:
 		return err

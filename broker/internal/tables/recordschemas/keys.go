@@ -2,18 +2,22 @@ package recordschemas
 
 // Most keys have no schema, and any of them may begin like a schema ID: every big-endian long below 2^56 does. So an ID
 // in a key counts only if the subject TOPIC-key has it, or if the topic says that its keys have other subjects. An ID
-// in a header always counts.
+// in a header always counts. Any other ID is foreign, and serves only to compare the keys of an upsert table.
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/stored"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/connectjson"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/convert"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/keyid"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/settings"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -21,6 +25,7 @@ import (
 	"github.com/flotilla-log/flotilla/proto/schema"
 	"github.com/flotilla-log/flotilla/proto/schema/schemaid"
 	"github.com/flotilla-log/flotilla/proto/schema/subjectname"
+	"github.com/flotilla-log/flotilla/proto/schema/typed"
 )
 
 var _ convert.KeySchemas = (*Resolver)(nil)
@@ -35,18 +40,80 @@ type keySubject struct {
 }
 
 // Key implements convert.KeySchemas.
-func (r *Resolver) Key(ctx context.Context, rec *record.Record) (key convert.Key, err error) {
+func (r *Resolver) Key(ctx context.Context, batch *record.Header, rec *record.Record) (key convert.Key, err error) {
 	r.noteReads()
+	key, err = r.pulsarKey(ctx, batch, rec)
+	if key.Decoder != nil || err != nil {
+		return key, err
+	}
+	text := bytes.TrimLeft(rec.Key, " \t\r\n")
 	header, _ := rec.Header(schemaid.KeyHeader)
 	switch {
 	case header != nil || len(rec.Key) > 0 && rec.Key[0] <= 1:
-		key, err = r.keyByID(ctx, rec.Key, header)
-	case connectjson.Resembles(rec.Key):
-		key = r.embeddedKey(rec.Key)
+		key, err = r.keyByID(ctx, rec.Key, header, header != nil || r.keysHaveOtherSubjects())
+	case connectjson.Resembles(text):
+		key = r.embeddedKey(text)
+		if key.Prefix != nil {
+			key.Prefix = rec.Key[:len(rec.Key)-len(text)+len(key.Prefix)]
+		}
 	}
 	if key.Decoder == nil && err == nil && r.cfg.Mode == settings.Latest {
 		key, err = r.latestKey(ctx, rec.Key)
 	}
+	return usableKey(key, err)
+}
+
+// ForeignKey implements convert.KeySchemas.
+func (r *Resolver) ForeignKey(ctx context.Context, rec *record.Record) (convert.Key, error) {
+	if len(rec.Key) > 0 && rec.Key[0] <= 1 {
+		return usableKey(r.keyByID(ctx, rec.Key, nil, true))
+	}
+	version, err := r.latestForeignKeys(ctx)
+	if err != nil {
+		return convert.Key{}, err
+	}
+	return usableKey(r.plainKey(ctx, version, rec.Key))
+}
+
+// latestForeignKeys returns the latest version of OTHER-key if the values are read with OTHER-value, as those of a
+// topic that was restored under another name are. Otherwise it returns zero.
+func (r *Resolver) latestForeignKeys(ctx context.Context) (ref, error) {
+	other, ok := strings.CutSuffix(r.cfg.Subject, "-value")
+	if !ok || r.cfg.Mode != settings.Latest {
+		return ref{}, nil
+	}
+	if r.current.foreignKeys == nil {
+		version, err := r.latestVersion(ctx, other+"-key")
+		if isAbsent(err) {
+			version = ref{}
+		} else if err != nil {
+			return ref{}, err
+		}
+		r.current.foreignKeys = &version
+	}
+	return *r.current.foreignKeys, nil
+}
+
+// pulsarKey serves the type KEY_VALUE in the encoding SEPARATED.
+func (r *Resolver) pulsarKey(ctx context.Context, batch *record.Header, rec *record.Record) (convert.Key, error) {
+	version, ok := stored.SubjectVersion(rec)
+	if !ok || r.cfg.Mode == settings.Latest || !r.isPulsars(batch, rec) {
+		return convert.Key{}, nil
+	}
+	s, err := r.load(ctx, ref{subject: r.ownSubject, version: version})
+	if err != nil || s.pulsar == nil || s.pulsar.separated == nil {
+		return usableKey(convert.Key{}, err)
+	}
+	key := s.pulsar.separated.asKey
+	if key.Decoder.Type().Kind == typed.Binary { // The bytes may name a schema themselves.
+		return convert.Key{}, nil
+	}
+	key.Payload = rec.Key
+	return key, nil
+}
+
+// usableKey turns a permanent error into a key without a schema.
+func usableKey(key convert.Key, err error) (convert.Key, error) {
 	if errors.Is(err, convert.ErrUndecodable) {
 		return convert.Key{}, nil
 	}
@@ -58,10 +125,11 @@ func (r *Resolver) embeddedKey(data []byte) convert.Key {
 	if err != nil {
 		return convert.Key{}
 	}
-	return convert.Key{Decoder: m.Decoder, Prefix: m.Prefix, Payload: m.Payload, Encoding: m.Encoding}
+	return convert.Key{Decoder: m.Decoder, Prefix: m.Prefix, Payload: m.Payload, Encoding: m.Encoding,
+		Name: m.Decoder.Name(), Syntax: keyid.TypedJSON}
 }
 
-func (r *Resolver) keyByID(ctx context.Context, data, header []byte) (convert.Key, error) {
+func (r *Resolver) keyByID(ctx context.Context, data, header []byte, anySubject bool) (convert.Key, error) {
 	frame, err := schemaid.Parse(data, header)
 	if err != nil || !frame.ID.HasGUID && frame.ID.Number <= 0 {
 		return convert.Key{}, nil
@@ -72,7 +140,7 @@ func (r *Resolver) keyByID(ctx context.Context, data, header []byte) (convert.Ke
 		}
 	}
 	version, known := r.keys.versions[frame.ID]
-	if !known && header == nil && !r.keysHaveOtherSubjects() {
+	if !known && !anySubject {
 		return convert.Key{}, nil
 	}
 	s, err := r.load(ctx, cmp.Or(version, ref{id: frame.ID}))
@@ -85,7 +153,11 @@ func (r *Resolver) keyByID(ctx context.Context, data, header []byte) (convert.Ke
 	}
 	d, err := s.decoderFor(use{key: true}, indexes)
 	prefix := data[:len(data)-len(payload)]
-	return convert.Key{Decoder: d.decoder, Prefix: prefix, Payload: payload, Encoding: d.encoding}, err
+	key := convert.Key{Decoder: d.decoder, Prefix: prefix, Payload: payload, Encoding: d.encoding, Name: d.name}
+	if s.parsed.Type() == schema.JSON {
+		key.Syntax = keyid.PlainJSON
+	}
+	return key, err
 }
 
 func (r *Resolver) keysHaveOtherSubjects() bool {
@@ -93,19 +165,34 @@ func (r *Resolver) keysHaveOtherSubjects() bool {
 	return strategy != "" && strategy != metadata.TopicNameStrategy
 }
 
-// latestKey serves plain JSON. Its bytes do not depend on a schema, so it has no encoding.
 func (r *Resolver) latestKey(ctx context.Context, data []byte) (convert.Key, error) {
-	err := r.listKeys(ctx)
-	if err != nil || r.keys.latest == (ref{}) {
+	if err := r.listKeys(ctx); err != nil {
 		return convert.Key{}, err
 	}
-	s, err := r.load(ctx, r.keys.latest)
+	return r.plainKey(ctx, r.keys.latest, data)
+}
+
+// plainKey serves plain JSON, unless version is zero. Its bytes do not depend on a schema, so it has no name.
+func (r *Resolver) plainKey(ctx context.Context, version ref, data []byte) (convert.Key, error) {
+	if version == (ref{}) {
+		return convert.Key{}, nil
+	}
+	s, err := r.load(ctx, version)
 	if err != nil {
 		return convert.Key{}, err
 	}
 	d, err := s.decoderFor(use{key: true, json: true}, nil)
-	return convert.Key{Decoder: d.decoder, Payload: data}, err
+	if err == nil && string(bytes.TrimSpace(data)) == "null" {
+		d.decoder = nullDecoder{d.decoder}
+	}
+	return convert.Key{Decoder: d.decoder, Payload: data, Encoding: d.encoding, Assumed: d.fingerprint,
+		Syntax: keyid.PlainJSON}, err
 }
+
+// nullDecoder reads the text null, which stands for a missing key even if the subject does not allow it.
+type nullDecoder struct{ typed.Decoder }
+
+func (nullDecoder) Decode([]byte) (typed.Value, error) { return typed.Value{Null: true}, nil }
 
 // listKeys updates r.keys, at most once for each read of the log.
 func (r *Resolver) listKeys(ctx context.Context) error {

@@ -21,7 +21,7 @@ func (f *fixture) key(data string, header ...string) convert.Key {
 	for _, value := range header {
 		r.Headers = append(r.Headers, record.HeaderField{Key: schemaid.KeyHeader, Value: []byte(value)})
 	}
-	key, err := f.Key(f.Context(), r)
+	key, err := f.Key(f.Context(), &record.Header{}, r)
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -98,7 +98,8 @@ func TestKeysWaitForTheRegistry(t *testing.T) {
 	f.registry.add("orders-key", schemas.Avro, avroOf("a"))
 	f.registry.down = errors.New("down")
 	f.expectKey("", string(binary.BigEndian.AppendUint64(nil, 42)))
-	if _, err := f.Key(t.Context(), &record.Record{Key: []byte(prefix(1) + avroHi)}); !errors.Is(err, f.registry.down) {
+	_, err := f.Key(t.Context(), &record.Header{}, &record.Record{Key: []byte(prefix(1) + avroHi)})
+	if !errors.Is(err, f.registry.down) {
 		t.Errorf("got %v, want the registry's error", err)
 	}
 	f.registry.down = nil

@@ -2,11 +2,14 @@ package recordschemas
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 
+	"github.com/flotilla-log/flotilla/broker/internal/tables/convert"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/keyid"
 	"github.com/flotilla-log/flotilla/proto/schema"
 	"github.com/flotilla-log/flotilla/proto/schema/typed"
 )
@@ -56,6 +59,9 @@ func (p *pulsarVersion) setKeyValue(s pulsarSchema) error {
 		if err != nil {
 			return fmt.Errorf("its %s: %w", side, err)
 		}
+		if i == 0 {
+			d.asKey = half.key(d.halves[i])
+		}
 		d.typ.Fields = append(d.typ.Fields, typed.Field{Name: side, Type: d.halves[i].Type()})
 	}
 	switch encoding := s.properties["kv.encoding.type"]; encoding {
@@ -69,11 +75,22 @@ func (p *pulsarVersion) setKeyValue(s pulsarSchema) error {
 	return nil
 }
 
+func (s pulsarSchema) key(d typed.Decoder) convert.Key {
+	key := convert.Key{Decoder: d, Name: localName(d.Type()), InValue: true,
+		Encoding: fmt.Sprintf("pulsar-%s-%.8x", s.kind, sha256.Sum256(s.data))}
+	if s.kind == "JSON" {
+		key.Syntax = keyid.PlainJSON
+	}
+	return key
+}
+
 // pairDecoder reads the encoding INLINE, whose payload has both halves.
 type pairDecoder struct {
 	typ    *typed.Type
 	halves [2]typed.Decoder
 	items  [2]typed.Value
+	// asKey describes the first half, and lacks only a payload.
+	asKey convert.Key
 }
 
 func (d *pairDecoder) Type() *typed.Type { return d.typ }

@@ -55,6 +55,8 @@ type current struct {
 	latest     typed.Decoder
 	revisions  *[]ref
 	keysListed bool
+	// foreignKeys is the result of latestForeignKeys.
+	foreignKeys *ref
 }
 
 // isAbsent tells a registry that lacks a schema from one that has not answered.

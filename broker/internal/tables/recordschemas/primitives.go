@@ -117,11 +117,12 @@ func readLocalDateTime(b []byte) (typed.Value, error) {
 	return micros(signed(b[:8]), microsPerDay, signed(b[8:]))
 }
 
-// micros adds nanos, which must be less than one unit, to count units. It rounds down.
+// micros adds nanos, which must be less than one unit, to count units. It rounds down, and keeps the remaining
+// nanoseconds in Float.
 func micros(count, unitMicros, nanos int64) (typed.Value, error) {
 	rest := time.Duration(nanos).Microseconds()
 	if nanos < 0 || rest >= unitMicros || count < math.MinInt64/unitMicros || count > (math.MaxInt64-rest)/unitMicros {
 		return typed.Value{}, errTimeRange
 	}
-	return typed.Value{Int: count*unitMicros + rest}, nil
+	return typed.Value{Int: count*unitMicros + rest, Float: float64(nanos % 1e3)}, nil
 }

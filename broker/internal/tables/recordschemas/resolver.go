@@ -4,6 +4,7 @@
 //	lookup.go      the questions to the registry, and for how long their answers hold
 //	keys.go        how a key names its schema
 //	keyencoding.go which schemas encode keys alike
+//	keyname.go     the name of a key's record
 //	pulsar.go      the schemas of Pulsar's producers
 //	primitives.go  Pulsar's primitive types
 //	keyvalue.go    Pulsar's type KEY_VALUE
@@ -262,8 +263,8 @@ type decoderFor struct {
 	use     use
 	indexes []int
 	decoder typed.Decoder
-	// encoding is set for keys.
-	encoding string
+	// encoding, name and fingerprint are set for keys.
+	encoding, name, fingerprint string
 }
 
 // decoder returns the decoder of values in JSON text, or in the schema's own encoding. Its errors are permanent.
@@ -288,6 +289,8 @@ func (s *loaded) decoderFor(u use, indexes []int) (decoderFor, error) {
 	d := decoderFor{use: u, indexes: indexes, decoder: decoder}
 	if u.key {
 		d.encoding = keyEncoding(s.parsed, indexes)
+		d.name = keyName(s.parsed, indexes, decoder.Type())
+		d.fingerprint = fmt.Sprintf("%.8x", s.parsed.Fingerprint())
 	}
 	if len(s.decoders) == decodersMax {
 		s.decoders = slices.Delete(s.decoders, 0, 1)

@@ -21,6 +21,8 @@ type pass struct {
 	table     keyTable
 	probes    []probe
 	buffer    []byte
+	// unbounded is set if the files have the bounds of another column.
+	unbounded bool
 
 	// wanted has all spellings of all keys, in ascending order. It is nil if they are too many.
 	wanted      [][]byte
@@ -33,13 +35,20 @@ type pass struct {
 // load reads the changes of the pass with a number. It reuses the memory of an earlier pass.
 func (p *pass) load(ctx context.Context, cfg datafile.Config, s *Search, number int) error {
 	*p = pass{columns: s.columns, aliases: s.changes.Aliases, table: p.table, wanted: [][]byte{}}
+	if s.changes.Comparison == ByEither {
+		p.unbounded = number%2 == 1
+		number /= 2
+	}
+	if s.changes.Comparison == ByID || p.unbounded {
+		p.columns.Key, p.aliases = p.columns.KeyID, nil
+	}
 	if number == 0 && len(s.changes.Truncated) > 0 {
 		p.truncated, p.wanted = s.changes.Truncated, nil
 	}
 	p.table.reset(s.perPass)
 	first := int64(number) * s.perPass
 	for _, f := range slices.Concat(s.changes.Files, s.changes.Removals) {
-		scan := datafile.KeyScan{Columns: s.columns, First: max(first, 0), End: min(first+s.perPass, f.Rows)}
+		scan := datafile.KeyScan{Columns: p.columns, First: max(first, 0), End: min(first+s.perPass, f.Rows)}
 		first -= f.Rows
 		if scan.First >= scan.End {
 			continue
@@ -118,6 +127,8 @@ func (p *pass) mayConcern(f *edit.File) bool {
 		return len(f.UpperKey) == 0 || bytes.Compare(edit.KeyPrefix(key), f.UpperKey) <= 0
 	}
 	switch {
+	case p.unbounded:
+		return p.keys > 0
 	case p.wanted != nil:
 		i, _ := slices.BinarySearchFunc(p.wanted, f.LowerKey, bytes.Compare)
 		return i < len(p.wanted) && withinUpper(p.wanted[i])

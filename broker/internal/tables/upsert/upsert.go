@@ -40,6 +40,19 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/tables/format"
 )
 
+// Comparison says when two keys are the same.
+type Comparison int
+
+// The comparisons.
+const (
+	// ByBytes compares flotilla.key, with the Aliases.
+	ByBytes Comparison = iota
+	// ByID compares flotilla.key_id. The files must have the bounds of that column: see edit.Config.KeyIDs.
+	ByID
+	// ByEither takes each pass once for each of the two columns.
+	ByEither
+)
+
 // Changes are what one commit applies.
 type Changes struct {
 	Files, Removals []format.DataFile
@@ -48,6 +61,7 @@ type Changes struct {
 	// EarlierRemovals are removal files of earlier commits. They only reveal conflicts, and may no longer exist.
 	EarlierRemovals []format.DataFile
 	Aliases         Aliases
+	Comparison      Comparison
 }
 
 // Record identifies a record. It is a stored format, in the table's progress.
@@ -89,6 +103,9 @@ func NewSearch(changes Changes, columns datafile.RecordColumns, memoryBytes int6
 	}
 	s.perPass = max(min(s.total, keysWithin(memoryBytes/2)), 1)
 	s.passes = int(max((s.total+s.perPass-1)/s.perPass, 1))
+	if changes.Comparison == ByEither {
+		s.passes *= 2
+	}
 	return s
 }
 

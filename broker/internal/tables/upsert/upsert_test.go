@@ -37,6 +37,8 @@ type table struct {
 	catalog format.Catalog
 	m       *format.Metadata
 	next    int64
+	// keyIDs makes each key its own ID.
+	keyIDs bool
 
 	failEvery    int64
 	reads, bytes atomic.Int64
@@ -44,7 +46,7 @@ type table struct {
 
 func newTable(t *testing.T) *table {
 	house := tablestest.NewWarehouse(t)
-	m := must(house.Catalog.Create(t.Context(), format.Definition{Schema: columns.Base()})).Metadata
+	m := must(house.Catalog.Create(t.Context(), format.Definition{Schema: columns.UpsertBase()})).Metadata
 	return &table{T: t, Files: must(house.Open(m.Location)), catalog: house.Catalog, m: m}
 }
 
@@ -63,10 +65,17 @@ func (t *table) write(count int, key func(offset int64) string) []format.DataFil
 		KeyFilter: true, MemoryBytes: 10 << 20}))
 	for range count {
 		r := record.Record{Offset: record.Offset(t.next), Key: []byte(key(t.next))}
-		must(0, w.Write(t.Context(), datafile.Row{Record: &r}))
+		must(0, w.Write(t.Context(), t.row(&r)))
 		t.next++
 	}
 	return must(w.Close(t.Context()))
+}
+
+func (t *table) row(r *record.Record) datafile.Row {
+	if t.keyIDs {
+		return datafile.Row{Record: r, KeyID: r.Key}
+	}
+	return datafile.Row{Record: r}
 }
 
 // apply commits changes, and returns the number of deleted rows.
@@ -74,7 +83,10 @@ func (t *table) apply(changes Changes, memoryBytes int64, turn time.Duration) (d
 	ctx := t.Context()
 	t.reads.Store(0)
 	t.bytes.Store(0)
-	e := must(edit.Open(ctx, edit.Config{Files: t.Files}, t.m))
+	if t.keyIDs {
+		changes.Comparison = ByID
+	}
+	e := must(edit.Open(ctx, edit.Config{Files: t.Files, KeyIDs: t.keyIDs}, t.m))
 	for _, f := range changes.Files {
 		e.Add(f)
 	}
@@ -145,7 +157,13 @@ func longKey(offset int64) string {
 }
 
 func TestASmallCommitReadsLittle(t *testing.T) {
+	t.Run("bytes", func(t *testing.T) { readLittle(t, false) })
+	t.Run("IDs", func(t *testing.T) { readLittle(t, true) })
+}
+
+func readLittle(t *testing.T, keyIDs bool) {
 	tb := newTable(t)
+	tb.keyIDs = keyIDs
 	files := tb.write(60_000, longKey)
 	tb.apply(Changes{Files: files}, 64<<20, time.Hour)
 	var size int64

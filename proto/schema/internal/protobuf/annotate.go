@@ -10,6 +10,9 @@ import (
 )
 
 // AnnotatedDecoder returns a Decoder whose types have a Source. The Int of a message is its index in the inputs.
+//
+// Values keep what their types lack. The Float of a timestamp has the nanoseconds after its microsecond, and the Bytes
+// of the outermost message have the payload if that has unknown fields.
 func (s *Schema) AnnotatedDecoder(indexes []int) (typed.Decoder, error) {
 	p, d, err := s.newDecoder(indexes)
 	if err != nil {

@@ -49,6 +49,8 @@ type valueDecoder struct {
 	types  anyResolver
 	arena  format.Arena
 	inputs format.Inputs[[]byte]
+	// skipped is set if the payload has an unknown field.
+	skipped bool
 }
 
 func (d *valueDecoder) Type() *typed.Type { return d.root.typ }
@@ -60,7 +62,12 @@ func (d *valueDecoder) Decode(payload []byte) (typed.Value, error) {
 	d.arena.Reset(len(payload))
 	d.inputs.Reset()
 	d.types.left = maxAnyBytes / (len(payload) + 1)
-	return d.value(d.root, 0, payload)
+	d.skipped = false
+	v, err := d.value(d.root, 0, payload)
+	if d.skipped && d.root.located && d.root.reading == readStruct {
+		v.Bytes = payload
+	}
+	return v, err
 }
 
 // encoded is one value on the wire. A number has bits, and anything else has content.
@@ -120,7 +127,11 @@ func (d *valueDecoder) message(c *column, content []byte) (v typed.Value, err er
 	case readWrapper:
 		return items[0], nil
 	case readTimestamp:
-		return timestamp(items[0].Int, items[1].Int)
+		v, err = timestamp(items[0].Int, items[1].Int)
+		if c.typ.Source != nil {
+			v.Float = float64(items[1].Int % 1e3)
+		}
+		return v, err
 	case readAny:
 		return d.anyValue(c.message, content, string(items[0].Bytes), items[1].Bytes)
 	}
@@ -167,6 +178,7 @@ func (d *valueDecoder) gather(c *column, b []byte, items []typed.Value) (hasRepe
 		b = rest
 		i, known := c.byNumber[number]
 		if !known {
+			d.skipped = true
 			continue
 		}
 		m, v := &c.members[i], &items[i]

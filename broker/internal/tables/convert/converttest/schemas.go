@@ -19,6 +19,8 @@ import (
 type Schemas struct {
 	// Down makes lookups fail as during an outage of the registry.
 	Down atomic.Bool
+	// KeysUnknown hides the schemas of keys.
+	KeysUnknown atomic.Bool
 }
 
 // Decoder implements convert.Schemas.
