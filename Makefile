@@ -357,7 +357,7 @@ test-object-store: build ## Test against SeaweedFS, MinIO and emulators of Azure
 		FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 20m ./broker/internal/storage/objectstore/... && \
 		FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) -C scripts/conformance/kafka test -count=1 -v -run '^TestTieredReplay$$' .
 
-tables: build ## Compare Iceberg tables with their topics and with PostgreSQL in Spark, PyIceberg and DuckDB, under kills (needs Python, Java, Maven and PostgreSQL)
+tables: build ## Compare Iceberg tables with their topics and with PostgreSQL and MySQL in Spark, PyIceberg and DuckDB, under kills (needs Python, Java, Maven, PostgreSQL and MySQL)
 	@$(GO) build -o bin/tables ./scripts/verify/tables
 	@python=$$(./scripts/verify/tables/python) && weed=$$(./scripts/verify/seaweedfs) && java=$$(./scripts/verify/tables/java/setup) && \
 		./bin/tables -flotilla bin/flotilla -python "$$python" -java "$$java" -weed "$$weed" $(ARGS)

@@ -9,7 +9,7 @@ import (
 	"net/http"
 )
 
-// call sends a request with a body of JSON, which may be nil, and decodes the answer into result.
+// call sends a request with a body of JSON, which may be nil, and decodes the answer into result, unless that is nil.
 func call(ctx context.Context, method, url string, body []byte, result any) error {
 	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
 	if err != nil {
@@ -27,6 +27,9 @@ func call(ctx context.Context, method, url string, body []byte, result any) erro
 	}
 	if resp.StatusCode >= http.StatusMultipleChoices {
 		return fmt.Errorf("%s %s: %s: %s", method, url, resp.Status, answer)
+	}
+	if result == nil {
+		return nil
 	}
 	return json.Unmarshal(answer, result)
 }

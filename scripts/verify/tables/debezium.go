@@ -36,6 +36,7 @@ offset.storage.topic=connect-offsets
 offset.storage.partitions=1
 status.storage.topic=connect-status
 status.storage.partitions=1
+offset.storage.file.filename=connect-offsets
 offset.flush.interval.ms=1000
 scheduled.rebalance.max.delay.ms=0
 plugin.discovery=service_load
@@ -44,7 +45,7 @@ producer.batch.size=262144
 producer.linger.ms=50
 `
 
-// debezium is a distributed worker of Kafka Connect, which keeps its own state in the cluster too.
+// debezium is a worker of Kafka Connect.
 type debezium struct {
 	*process
 	db   *database
@@ -52,8 +53,18 @@ type debezium struct {
 	port ports.Lease
 }
 
-func (t *trial) startDebezium(db *database) (_ *debezium, err error) {
-	d := &debezium{db: db}
+// startDebezium starts a distributed worker, which keeps its own state in the cluster too.
+func (t *trial) startDebezium(db *database) (*debezium, error) {
+	d, err := t.startWorker("ConnectDistributed")
+	if err != nil {
+		return nil, err
+	}
+	d.db = db
+	return d, nil
+}
+
+func (t *trial) startWorker(class string) (_ *debezium, err error) {
+	d := &debezium{}
 	d.port, err = ports.Reserve(1)
 	if err != nil {
 		return nil, err
@@ -63,7 +74,8 @@ func (t *trial) startDebezium(db *database) (_ *debezium, err error) {
 	err = os.WriteFile(file, fmt.Appendf(nil, workerSettings, strings.Join(t.cluster.KafkaAddrs(), ","), d.url), 0o600)
 	if err == nil {
 		d.process, err = startProcess("Connect", javaCommand(filepath.Join(t.java, "connect"), t.dir,
-			"org.apache.kafka.connect.cli.ConnectDistributed", file))
+			"-Duser.timezone=UTC", "-Dfile.encoding=UTF-8", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+			"org.apache.kafka.connect.cli."+class, file))
 	}
 	if err != nil {
 		d.port.Release()

@@ -205,8 +205,41 @@ def match(args: argparse.Namespace) -> None:
     print(f"Spark, PyIceberg and DuckDB return exactly the {len(want)} rows and {len(types)} columns of {args.table}.")
 
 
+def typed(value: pyarrow.Scalar) -> object:
+    """Returns a value for JSON, with each primitive as TYPE:TEXT. Dates and timestamps are microseconds since 1970."""
+    if not value.is_valid:
+        return None
+    if isinstance(value, pyarrow.StructScalar):
+        return {name: typed(field) for name, field in value.items()}
+    if isinstance(value, pyarrow.ListScalar):  # also a map, whose elements have a key and a value
+        return [typed(element) for element in value.values]
+    if isinstance(value, pyarrow.Date32Scalar):
+        return f"date:{value.value * 86_400_000_000}"
+    if isinstance(value, pyarrow.TimestampScalar):
+        return f"{'timestamptz' if value.type.tz else 'timestamp'}:{value.value}"
+    primitive = value.as_py()
+    if isinstance(primitive, bytes):
+        return f"bytes:{primitive.hex()}"
+    if isinstance(primitive, bool):
+        return f"bool:{primitive:d}"
+    names = {str: "text", int: "int", float: "float", Decimal: "decimal"}
+    return f"{names[type(primitive)]}:{primitive}"
+
+
+def serve(args: argparse.Namespace) -> None:
+    """Answers each name of a table on the standard input with a line of JSON."""
+    catalog = RestCatalog("lake", uri=args.catalog)
+    for name in sys.stdin:
+        try:
+            rows = catalog.load_table((NAMESPACE, name.strip())).scan().to_arrow()
+            answer = {"rows": [typed(row) for batch in rows.to_batches() for row in batch.to_struct_array()]}
+        except Exception as error:  # it fails one seed, and the others go on
+            answer = {"error": repr(error)}
+        print(json.dumps(answer), flush=True)
+
+
 def main():
-    actions = {"check": check, "match": match, "rewrite": rewrite}
+    actions = {"check": check, "match": match, "rewrite": rewrite, "serve": serve}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("action", choices=actions)
     parser.add_argument("--catalog", required=True, help="the URL of the REST catalog")

@@ -1,15 +1,20 @@
-// Command tables checks Iceberg tables with Spark, PyIceberg and DuckDB. It has four trials, each on three brokers.
+// Command tables checks Iceberg tables with Spark, PyIceberg and DuckDB. It has six trials.
 //
 // In the first two, the flights of the demo are produced as Avro in transactions. Some transactions abort, the schema
 // changes, a few records cannot be decoded, and leaders and the committer are killed. The engines must then return what
 // a read_committed consumer reads. The trial "built-in" uses the built-in catalog and a directory. The trial "external"
 // uses SeaweedFS as the store and the catalog, loses answers to commits, and lets PyIceberg rewrite the table.
 //
-// The other two use Iceberg's Java catalog. The trial "evolution" changes a table's types and partitioning. In the
-// trial "cdc", tables follow PostgreSQL through Debezium.
+// The next two use Iceberg's Java catalog. The trial "evolution" changes a table's types and partitioning. In the
+// trial "cdc", tables follow PostgreSQL through Debezium. These four trials have three brokers each.
+//
+// The trials "postgres" and "mysql" generate tables, changes and connectors from seeds, on one broker. Each row must
+// equal the database's, or be an error row, or have its cause in the table's warning. With KEEP=1, the file seedN.txt
+// has a seed's statements, and the records of the topics whose tables differ.
 //
 //	make tables
 //	make tables ARGS='-only cdc -changes 5000 -seed 7'
+//	make tables ARGS='-only mysql -seed 7 -seeds 1'
 package main
 
 import (
@@ -20,6 +25,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,9 +36,9 @@ import (
 const limit = 20 * time.Minute
 
 type options struct {
-	binary, python, weed, java, postgres, flights, only string
-	changes                                             int
-	seed                                                uint64
+	binary, python, weed, java, postgres, mysql, flights, only string
+	changes                                                    int
+	seed, seeds                                                uint64
 }
 
 func main() {
@@ -43,12 +49,16 @@ func main() {
 	flag.StringVar(&o.flights, "flights", "scripts/demo/data/flights-20k.ndjson.gz", "the events")
 	flag.StringVar(&o.java, "java", "", "the directory that java/setup prints")
 	flag.StringVar(&o.postgres, "postgres", "", "the directory of PostgreSQL's programs; empty: ask pg_config")
-	flag.StringVar(&o.only, "only", "", "some of built-in, external, evolution and cdc, with commas; empty: all trials")
+	flag.StringVar(&o.mysql, "mysql", "", "the directory of MySQL's programs; empty: search PATH")
+	flag.StringVar(&o.only, "only", "", "some of "+allTrials+"; empty: all trials")
 	flag.IntVar(&o.changes, "changes", 100_000, "the number of inserts, updates and deletes in the trial cdc")
-	flag.Uint64Var(&o.seed, "seed", 1, "the seed of those changes")
+	flag.Uint64Var(&o.seed, "seed", 1, "the seed of those changes, and the first of the trials postgres and mysql")
+	flag.Uint64Var(&o.seeds, "seeds", 50, "the number of seeds in the trials postgres and mysql")
 	flag.Parse()
 	procs.Main("tables", func(ctx context.Context) error { return run(ctx, o) })
 }
+
+const allTrials = "built-in,external,evolution,cdc,postgres,mysql"
 
 // trials return a summary of what they have checked.
 var trials = map[string]func(*trial, context.Context) (string, error){
@@ -56,10 +66,12 @@ var trials = map[string]func(*trial, context.Context) (string, error){
 	"external":  (*trial).withExternal,
 	"evolution": (*trial).withEvolution,
 	"cdc":       (*trial).withDebezium,
+	"postgres":  (*trial).withPostgresSeeds,
+	"mysql":     (*trial).withMySQLSeeds,
 }
 
 func run(ctx context.Context, o options) (err error) {
-	names := strings.Split(cmp.Or(o.only, "built-in,external,evolution,cdc"), ",")
+	names := strings.Split(cmp.Or(o.only, allTrials), ",")
 	for _, name := range names {
 		if trials[name] == nil {
 			return fmt.Errorf("-only: there is no trial %q", name)
@@ -74,11 +86,14 @@ func run(ctx context.Context, o options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, removeUnlessKept(dir)) }()
-	engine, err := startSpark(o.java, dir)
-	if err != nil {
-		return err
+	var engine *spark
+	if slices.ContainsFunc(names, func(name string) bool { return name != "postgres" && name != "mysql" }) {
+		engine, err = startSpark(o.java, dir)
+		if err != nil {
+			return err
+		}
+		defer engine.close()
 	}
-	defer engine.close()
 	var summaries []string
 	for _, name := range names {
 		fmt.Printf("The trial %s\n", name)

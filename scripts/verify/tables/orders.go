@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/flotilla-log/flotilla/scripts/verify/tables/internal/seeded"
 )
 
 // A column of the table orders has a function that returns the text of a random value.
@@ -16,57 +18,29 @@ type column struct {
 
 var orderColumns = []column{
 	{"quantity", "integer", func(r *rand.Rand) string { return fmt.Sprint(int32(r.Uint32())) }},
-	{"price", "numeric(12,2)", func(r *rand.Rand) string { return randomDecimal(r, 10, 2) }},
-	{"total", "numeric(38,10)", func(r *rand.Rand) string { return randomDecimal(r, 28, 10) }},
-	{"ratio", "numeric", func(r *rand.Rand) string { return randomDecimal(r, 30, r.IntN(20)) }},
+	{"price", "numeric(12,2)", func(r *rand.Rand) string { return seeded.RandomDecimal(r, 10, 2) }},
+	{"total", "numeric(38,10)", func(r *rand.Rand) string { return seeded.RandomDecimal(r, 28, 10) }},
+	{"ratio", "numeric", func(r *rand.Rand) string { return seeded.RandomDecimal(r, 30, r.IntN(20)) }},
 	{"weight", "double precision", func(r *rand.Rand) string { return fmt.Sprint(r.NormFloat64()) }},
 	{"paid", "boolean", func(r *rand.Rand) string { return fmt.Sprint(r.IntN(2)) }},
-	{"due", "date", randomTime(time.DateOnly)},
-	{"slot", "time", randomTime("15:04:05.000000")},
-	{"placed", "timestamp", randomTime("2006-01-02 15:04:05.000000")},
-	{"shipped", "timestamptz", randomTime(time.RFC3339Nano)},
-	{"reference", "uuid", func(r *rand.Rand) string { return randomText(r, hexDigits, 32) }},
-	{"label", "bytea", func(r *rand.Rand) string { return `\x` + randomText(r, hexDigits, 2*r.IntN(12)) }},
-	{"note", "text", func(r *rand.Rand) string { return randomText(r, letters, r.IntN(20)) }},
+	{"due", "date", seeded.RandomTime(time.DateOnly)},
+	{"slot", "time", seeded.RandomTime("15:04:05.000000")},
+	{"placed", "timestamp", seeded.RandomTime("2006-01-02 15:04:05.000000")},
+	{"shipped", "timestamptz", seeded.RandomTime(time.RFC3339Nano)},
+	{"reference", "uuid", func(r *rand.Rand) string { return seeded.RandomText(r, seeded.HexDigits, 32) }},
+	{"label", "bytea", func(r *rand.Rand) string { return `\x` + seeded.RandomText(r, seeded.HexDigits, 2*r.IntN(12)) }},
+	{"note", "text", func(r *rand.Rand) string { return seeded.RandomText(r, seeded.Letters, r.IntN(20)) }},
 }
 
 // addedColumns come halfway. Some values of terms are so long that PostgreSQL stores them out of line (TOAST).
 var addedColumns = []column{
-	{"discount", "numeric(5,2)", func(r *rand.Rand) string { return randomDecimal(r, 3, 2) }},
+	{"discount", "numeric(5,2)", func(r *rand.Rand) string { return seeded.RandomDecimal(r, 3, 2) }},
 	{"terms", "text", func(r *rand.Rand) string {
 		if r.IntN(100) > 0 {
 			return "standard"
 		}
-		return randomText(r, hexDigits, 5000)
+		return seeded.RandomText(r, seeded.HexDigits, 5000)
 	}},
-}
-
-const (
-	digits    = "0123456789"
-	hexDigits = digits + "abcdef"
-	letters   = "abcXYZ 09,'\"\\\n\té日🚢"
-)
-
-func randomText(r *rand.Rand, alphabet string, length int) string {
-	choices, text := []rune(alphabet), make([]rune, length)
-	for i := range text {
-		text[i] = choices[r.IntN(len(choices))]
-	}
-	return string(text)
-}
-
-func randomDecimal(r *rand.Rand, wholeDigitsMax, scale int) string {
-	whole := randomText(r, digits, 1+r.IntN(wholeDigitsMax))
-	return randomText(r, "+-", 1) + whole + "." + randomText(r, digits, scale)
-}
-
-// randomTime makes times within 60 years of the Unix epoch, in zones up to 12 hours from UTC.
-func randomTime(layout string) func(*rand.Rand) string {
-	const span = int64(60 * 365 * 24 * time.Hour / time.Microsecond)
-	return func(r *rand.Rand) string {
-		zone := time.FixedZone("", (r.IntN(49)-24)*30*60)
-		return time.UnixMicro(r.Int64N(2*span) - span).In(zone).Format(layout)
-	}
 }
 
 // orders writes the SQL that changes the table orders. It tracks the keys, so that each change affects exactly one row.

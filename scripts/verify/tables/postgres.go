@@ -60,7 +60,8 @@ func (d *database) start(ctx context.Context) (err error) {
 		return fmt.Errorf("initdb: %w\n%s", err, said)
 	}
 	d.server, err = startProcess("PostgreSQL", d.command(context.WithoutCancel(ctx), "postgres", "-D", "data",
-		"-h", d.host, "-p", d.port, "-k", "", "--wal_level=logical", "--fsync=off", "--timezone=UTC"))
+		"-h", d.host, "-p", d.port, "-k", "", "--wal_level=logical", "--fsync=off", "--timezone=UTC",
+		"--max_replication_slots=100", "--max_wal_senders=30"))
 	if err != nil {
 		return err
 	}

@@ -63,7 +63,11 @@ func (t *trial) summary() string {
 	return text
 }
 
-func (t *trial) run(ctx context.Context, flags []string, work func(context.Context) error) (err error) {
+func (t *trial) run(ctx context.Context, flags []string, work func(context.Context) error) error {
+	return t.runOn(ctx, brokers, flags, work)
+}
+
+func (t *trial) runOn(ctx context.Context, brokers int, flags []string, work func(context.Context) error) (err error) {
 	t.cluster, t.client, err = procs.Serve(ctx, procs.Config{Binary: t.binary, Brokers: brokers,
 		Kafka: true, Listeners: []string{"iceberg", "registry"}, Extra: append(flags, "--fast-gossip")})
 	if err != nil {
@@ -212,7 +216,7 @@ func eventually(ctx context.Context, f func() error) error {
 
 func (t *trial) logs() string {
 	var text strings.Builder
-	for i := range brokers {
+	for i := range t.cluster.Addrs() {
 		fmt.Fprintf(&text, "\nThe log of broker %d ends with:\n%s", i+1, t.cluster.LogTail(i))
 	}
 	return text.String()

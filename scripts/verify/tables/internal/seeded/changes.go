@@ -1,0 +1,98 @@
+package seeded
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+const changesPerStep = 16
+
+// tagPattern matches a tag, which has the numbers of the row and of its version.
+var tagPattern = regexp.MustCompile(`row-\d+-\d+\.`)
+
+func (t *Table) newTag(row int) string { return fmt.Sprintf("'row-%d-%d.'", row, t.next()) }
+
+func where(row int) string { return fmt.Sprintf(" WHERE tag LIKE 'row-%d-%%'", row) }
+
+// change returns inserts, updates, changes of keys and deletes. A truncation may precede them.
+func (t *Table) change() (sql string) {
+	r := t.plan.random
+	if t.plan.sendsTruncations() && oneIn(r, 15) {
+		sql = "TRUNCATE TABLE " + t.name + ";\n"
+		t.live = nil
+		t.truncated = true
+	}
+	for range changesPerStep {
+		switch choice := r.IntN(8); {
+		case choice < 2 || len(t.live) < snapshotRows/2:
+			sql += t.insert()
+		case choice < 6:
+			sql += t.update(pick(r, t.live...), pick(r, t.values...))
+		case choice < 7:
+			sql += t.updateKey(pick(r, t.live...), pick(r, t.keys...))
+		default:
+			i := r.IntN(len(t.live))
+			sql += "DELETE FROM " + t.name + where(t.live[i]) + ";\n"
+			t.live = slices.Delete(t.live, i, i+1)
+		}
+	}
+	return sql
+}
+
+func (t *Table) insert() string {
+	row := t.next()
+	t.live = append(t.live, row)
+	values := t.newTag(row)
+	for _, c := range t.columns() {
+		values += ", " + t.literal(c)
+	}
+	sql := fmt.Sprintf("INSERT INTO %s (tag, %s) VALUES (%s)", t.name, strings.Join(names(t.columns()), ", "), values)
+	return t.plan.dialect.unlessDuplicate(sql) + ";\n"
+}
+
+func (t *Table) update(row int, columns ...column) string {
+	sql := fmt.Sprintf("UPDATE %s SET tag = %s", t.name, t.newTag(row))
+	for _, c := range columns {
+		sql += ", " + c.name + " = " + t.literal(c)
+	}
+	return t.plan.dialect.unlessDuplicate(sql+where(row)) + ";\n"
+}
+
+func (t *Table) updateKey(row int, key column) string {
+	columns := []column{key}
+	for _, c := range t.values {
+		if t.sendsNullIfUnchanged(c.of) {
+			columns = append(columns, c)
+		}
+	}
+	return t.update(row, columns...)
+}
+
+func (t *Table) literal(c column) string {
+	r := t.plan.random
+	if !c.required && oneIn(r, 6) {
+		return "NULL"
+	}
+	if !c.of.array {
+		return t.scalar(c.of)
+	}
+	elements := make([]string, r.IntN(4))
+	for i := range elements {
+		elements[i] = t.scalar(c.of)
+		if t.plan.sendsNullElements(c.of) && oneIn(r, 8) {
+			elements[i] = "NULL"
+		}
+	}
+	return "ARRAY[" + strings.Join(elements, ", ") + "]::" + c.of.name
+}
+
+func (t *Table) scalar(of columnType) string {
+	for range 1000 {
+		if value := of.values(t.plan.random); t.plan.sends(of, value) {
+			return expand(of.write, quote(value))
+		}
+	}
+	panic(fmt.Sprintf("no value of %s suits %s", of.name, t.plan))
+}
