@@ -53,7 +53,7 @@ func main() {
 	flag.StringVar(&o.only, "only", "", "some of "+allTrials+"; empty: all trials")
 	flag.IntVar(&o.changes, "changes", 100_000, "the number of inserts, updates and deletes in the trial cdc")
 	flag.Uint64Var(&o.seed, "seed", 1, "the seed of those changes, and the first of the trials postgres and mysql")
-	flag.Uint64Var(&o.seeds, "seeds", 50, "the number of seeds in the trials postgres and mysql")
+	flag.Uint64Var(&o.seeds, "seeds", seedsForAllTypes, "the number of seeds in the trials postgres and mysql")
 	flag.Parse()
 	procs.Main("tables", func(ctx context.Context) error { return run(ctx, o) })
 }

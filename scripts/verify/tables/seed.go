@@ -107,7 +107,7 @@ func (r *seedRun) apply(ctx context.Context, step func(*seeded.Table) string) er
 
 // compare adds to the findings. It returns an error only if it cannot compare.
 func (r *seedRun) compare(ctx context.Context, table *seeded.Table, topic string) error {
-	reading := seeded.Reading{Restored: topic != table.Topic}
+	var reading seeded.Reading
 	err := r.awaitTable(ctx, topic, func(state client.Table) bool {
 		reading.Warning = state.Reason
 		return state.State == "running" && state.Lag == 0 && !state.LastCommit.IsZero()

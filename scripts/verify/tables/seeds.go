@@ -15,7 +15,11 @@ import (
 	"github.com/flotilla-log/flotilla/scripts/verify/tables/internal/seeded"
 )
 
-const seedsInFlight = 5
+const (
+	seedsInFlight = 5
+	// seedsForAllTypes is the number of seeds from which a run must cover every type.
+	seedsForAllTypes = 50
+)
 
 // survey is the trial in which generated tables follow a database. All seeds share the servers.
 type survey struct {
@@ -112,8 +116,8 @@ func (s *survey) runSeeds(ctx context.Context) error {
 	if len(failed) > 0 {
 		return fmt.Errorf("%d seeds have failed, %v: %s", len(failed), failed, s.tally)
 	}
-	if !s.tally.Conclusive() {
-		return fmt.Errorf("too few rows are equal: %s", s.tally)
+	if !s.tally.Conclusive() || s.seeds >= seedsForAllTypes && !s.tally.Complete() {
+		return fmt.Errorf("too few rows or types are equal: %s", s.tally)
 	}
 	return nil
 }

@@ -45,12 +45,14 @@ func (t *Table) addWithDefault() string {
 func (t *Table) drop() string {
 	c := t.values[0]
 	t.values = t.values[1:]
+	t.dropped[c.name] = t.serial
 	return t.alter("DROP %s /* %s */", c.name, c.of.name)
 }
 
 func (t *Table) rename() string {
 	c := &t.values[t.plan.random.IntN(len(t.values))]
 	old := c.name
+	t.dropped[old] = t.serial
 	c.name = t.newName()
 	return t.alter("RENAME COLUMN %s TO %s", old, c.name) + t.rewrite(*c)
 }
@@ -60,20 +62,18 @@ func (t *Table) move() string { return t.replace(t.values[0].of) }
 // replace drops the first column, and adds one with its name at the end.
 func (t *Table) replace(of columnType) string {
 	c := column{name: t.values[0].name, of: of}
+	if of.name != t.values[0].of.name {
+		t.retyped = append(t.retyped, c.name)
+	}
 	sql := t.drop()
+	delete(t.dropped, c.name)
 	t.values = append(t.values, c)
 	return sql + t.alter("ADD %s", c) + t.rewrite(c)
 }
 
 func (t *Table) widenValue() string { return t.widen(t.values) }
 
-func (t *Table) widenKey() string {
-	sql := t.widen(t.keys)
-	if sql != "" {
-		t.keyAltered = true
-	}
-	return sql
-}
+func (t *Table) widenKey() string { return t.widen(t.keys) }
 
 // widen changes the first of the columns that has a wider type, if there is one.
 func (t *Table) widen(columns []column) string {
@@ -83,6 +83,7 @@ func (t *Table) widen(columns []column) string {
 		return ""
 	}
 	c := &columns[i]
+	t.retyped = append(t.retyped, c.name)
 	c.of = d.typeNamed(d.widenings[c.of.name])
 	return t.alter(d.retype, c.name, c.of.name)
 }

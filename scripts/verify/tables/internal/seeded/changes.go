@@ -14,6 +14,12 @@ var tagPattern = regexp.MustCompile(`row-\d+-\d+\.`)
 
 func (t *Table) newTag(row int) string { return fmt.Sprintf("'row-%d-%d.'", row, t.next()) }
 
+// numbersOf returns zeros if there is no tag.
+func numbersOf(tag string) (row, version int) {
+	_, _ = fmt.Sscanf(tag, "row-%d-%d.", &row, &version)
+	return row, version
+}
+
 func where(row int) string { return fmt.Sprintf(" WHERE tag LIKE 'row-%d-%%'", row) }
 
 // change returns inserts, updates, changes of keys and deletes. A truncation may precede them.
@@ -22,7 +28,7 @@ func (t *Table) change() (sql string) {
 	if t.plan.sendsTruncations() && oneIn(r, 15) {
 		sql = "TRUNCATE TABLE " + t.name + ";\n"
 		t.live = nil
-		t.truncated = true
+		t.truncatedAt = t.serial
 	}
 	for range changesPerStep {
 		switch choice := r.IntN(8); {
@@ -35,6 +41,7 @@ func (t *Table) change() (sql string) {
 		default:
 			i := r.IntN(len(t.live))
 			sql += "DELETE FROM " + t.name + where(t.live[i]) + ";\n"
+			t.removed = append(t.removed, t.live[i])
 			t.live = slices.Delete(t.live, i, i+1)
 		}
 	}
@@ -61,6 +68,7 @@ func (t *Table) update(row int, columns ...column) string {
 }
 
 func (t *Table) updateKey(row int, key column) string {
+	t.removed = append(t.removed, row)
 	columns := []column{key}
 	for _, c := range t.values {
 		if t.sendsNullIfUnchanged(c.of) {
@@ -76,11 +84,11 @@ func (t *Table) literal(c column) string {
 		return "NULL"
 	}
 	if !c.of.array {
-		return t.scalar(c.of)
+		return t.scalar(c)
 	}
 	elements := make([]string, r.IntN(4))
 	for i := range elements {
-		elements[i] = t.scalar(c.of)
+		elements[i] = t.scalar(c)
 		if t.plan.sendsNullElements(c.of) && oneIn(r, 8) {
 			elements[i] = "NULL"
 		}
@@ -88,11 +96,16 @@ func (t *Table) literal(c column) string {
 	return "ARRAY[" + strings.Join(elements, ", ") + "]::" + c.of.name
 }
 
-func (t *Table) scalar(of columnType) string {
+func (t *Table) scalar(c column) string {
 	for range 1000 {
-		if value := of.values(t.plan.random); t.plan.sends(of, value) {
-			return expand(of.write, quote(value))
+		value, isExtreme := strings.CutPrefix(c.of.values(t.plan.random), extremeMark)
+		if !t.plan.sends(c.of, value) {
+			continue
 		}
+		if isExtreme {
+			t.extreme = append(t.extreme, c.name)
+		}
+		return expand(c.of.write, quote(value))
 	}
-	panic(fmt.Sprintf("no value of %s suits %s", of.name, t.plan))
+	panic(fmt.Sprintf("no value of %s suits %s", c.of.name, t.plan))
 }

@@ -97,6 +97,22 @@ func (p *Plan) equalScalar(k kind, want string, got any) bool {
 	return equalText(want, got)
 }
 
+// hasType checks the type of a primitive value, where equal accepts several for the sake of altered columns.
+func (p *Plan) hasType(k kind, got any) bool {
+	switch of, _ := split(got); {
+	case of == "":
+		return true
+	case k == integer || k == clock:
+		return of == "int" || of == "decimal"
+	case k == single || k == double:
+		return of == "float"
+	case k == bits || k == binary && p.modes[binaryMode] == "bytes":
+		return of == "bytes"
+	default:
+		return of != "bytes"
+	}
+}
+
 func field(got any, name string) any {
 	fields, _ := got.(map[string]any)
 	return fields[name]

@@ -48,6 +48,18 @@ func (t *Table) sendsNullIfUnchanged(of columnType) bool {
 	return of.kind == bits || of.kind == figure
 }
 
+// keepKeysInline returns statements for a table without the full replica identity. If its key were out of line, an
+// update would have a before, and its nulls would look like real ones.
+func (t *Table) keepKeysInline() (sql string) {
+	if t.fullIdentity {
+		return ""
+	}
+	for _, c := range t.keys {
+		sql += "ALTER TABLE " + t.name + " ALTER " + c.name + " SET STORAGE PLAIN;\n"
+	}
+	return sql
+}
+
 // sendsTruncations is false with ExtractNewRecordState, which drops them.
 func (p *Plan) sendsTruncations() bool { return p.unwrap == "" }
 

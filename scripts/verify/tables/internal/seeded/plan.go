@@ -73,7 +73,8 @@ func NewPlan(d *Dialect, seed uint64) *Plan {
 	r := rand.New(rand.NewPCG(seed, 0))
 	p := &Plan{Name: fmt.Sprint("seed", seed), Restore: oneIn(r, 4), dialect: d, random: r,
 		format: formats[seed%uint64(len(formats))], modes: map[string]string{}, strategy: topicNameStrategy,
-		unwrap: pick(r, "", "", "", "", "tombstone", "delete-to-tombstone"), decimalFormat: pick(r, "BASE64", "NUMERIC")}
+		unwrap:        pick(r, "", "", "", "", "", "tombstone", "delete-to-tombstone", "rewrite-with-tombstone"),
+		decimalFormat: pick(r, "BASE64", "NUMERIC")}
 	for _, name := range slices.Sorted(maps.Keys(d.modes)) {
 		choices := d.modes[name]
 		p.modes[name] = pick(r, choices[0], pick(r, choices...), pick(r, choices...))
@@ -90,6 +91,11 @@ func NewPlan(d *Dialect, seed uint64) *Plan {
 	for i := range uint64(tablesPerSeed) {
 		keyType := d.types[(seed*tablesPerSeed+i)%uint64(len(d.types))]
 		p.Tables = append(p.Tables, newTable(p, fmt.Sprintf("%s.t%d", p.Name, i), keyType))
+	}
+	if p.unwrap == "" && oneIn(r, 5) {
+		changes := newTable(p, p.Name+".history", pick(r, d.types...))
+		changes.history = true
+		p.Tables = append(p.Tables, changes)
 	}
 	return p
 }

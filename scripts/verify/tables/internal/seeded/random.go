@@ -51,11 +51,14 @@ func (s source) or(values ...string) source {
 	return func(r *rand.Rand) string { return pick(r, s, among(values...))(r) }
 }
 
-// rarely adds values that may make an error row, which would hide the row's other values from the comparison.
+// extremeMark precedes a value that may make an error row.
+const extremeMark = "!"
+
+// rarely adds extreme values. An error row hides its other values from the comparison.
 func (s source) rarely(values ...string) source {
 	return func(r *rand.Rand) string {
 		if oneIn(r, 25) {
-			return pick(r, values...)
+			return extremeMark + pick(r, values...)
 		}
 		return s(r)
 	}

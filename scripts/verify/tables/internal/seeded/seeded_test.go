@@ -65,10 +65,13 @@ func TestEqualRejectsNearMisses(t *testing.T) {
 
 func TestOnlyAnErrorRowOrTheMatchingWarningExcusesADifference(t *testing.T) {
 	type rows = []map[string]any
-	row := func(tag, value string) map[string]any { return map[string]any{"tag": "text:" + tag, "c": value} }
+	row := func(tag, value string) map[string]any { return map[string]any{"tag": "text:" + tag, "c1": value} }
 	failed := func(raw string, value any) map[string]any {
-		about := map[string]any{"error": "text:no", "raw": fmt.Sprintf("bytes:%x", raw)}
-		return map[string]any{"c": value, "flotilla": about}
+		about := map[string]any{"error": "text:field k1", "raw": fmt.Sprintf("bytes:%x", raw)}
+		return map[string]any{"c1": value, "flotilla": about}
+	}
+	partial := func(reason string) map[string]any {
+		return map[string]any{"tag": "text:row-1-2.", "flotilla": map[string]any{"error": "text:" + reason}}
 	}
 	const related = "rows may be out of date: the schema of the keys has changed"
 	const unrelated = "rows may be out of date: two offsets have the same key"
@@ -86,13 +89,16 @@ func TestOnlyAnErrorRowOrTheMatchingWarningExcusesADifference(t *testing.T) {
 		"wrong":              {rows{row("row-1-2.", "int:6")}, related, []string{"a wrong integer"}, false},
 		"missing":            {nil, related, []string{"a missing row"}, false},
 		"error":              {rows{failed("row-1-1. row-1-2.", nil)}, "", nil, false},
-		"error of another":   {rows{failed("row-3-4.", nil)}, "", []string{"a missing row"}, false},
+		"error of another":   {rows{failed("row-3-4.", nil)}, "", []string{"a stale row", "a missing row"}, false},
+		"needless error":     {rows{partial("field c1")}, "", []string{"an error row for ordinary values"}, false},
+		"unnamed null":       {rows{partial("field k1")}, "", []string{"a wrong integer"}, false},
 		"error with a value": {rows{failed("row-1-2.", "int:6")}, "", []string{"a wrong integer"}, false},
 	} {
-		table := &Table{Partitions: 1, plan: new(Plan), keyAltered: true,
-			values: []column{{name: "c", of: MySQL.typeNamed("integer")}}}
+		table := &Table{Partitions: 1, plan: new(Plan), retyped: []string{"k1"}, keys: []column{{name: "k1"}},
+			values: []column{{name: "c1", of: MySQL.typeNamed("integer")}}}
 		tally := NewTally(MySQL)
-		differences, err := table.Compare(`{"tag": "row-1-2.", "c": "5"}`, Reading{Rows: c.rows, Warning: c.warning}, tally)
+		differences, err := table.Compare(`{"tag": "row-1-2.", "c1": "5"}`,
+			Reading{Rows: c.rows, Warning: c.warning}, tally)
 		var causes []string
 		for _, d := range differences {
 			causes = append(causes, d.Cause)

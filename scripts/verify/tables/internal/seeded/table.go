@@ -32,9 +32,15 @@ type Table struct {
 	// live has the numbers of the rows that may exist. The database skips an insert whose key is taken.
 	live []int
 	// serial is the last number that a row, a version or a column has taken.
-	serial                int
-	alterations           []string
-	truncated, keyAltered bool
+	serial      int
+	alterations []string
+	// removed has the rows that have been deleted or have changed their key.
+	removed []int
+	// retyped has the columns whose type has changed, and extreme those that have had an extreme value.
+	retyped, extreme []string
+	// truncatedAt and the values of dropped are the serial at that time. A renamed column counts as dropped.
+	truncatedAt int
+	dropped     map[string]int
 }
 
 type column struct {
@@ -60,7 +66,7 @@ func names(columns []column) (list []string) {
 func newTable(p *Plan, name string, keyType columnType) *Table {
 	r, d := p.random, p.dialect
 	t := &Table{Topic: p.Name + "." + name, Partitions: pick[int32](r, 1, 1, 3), plan: p, name: name,
-		toast: d == PostgreSQL && oneIn(r, 2), history: p.unwrap == "" && oneIn(r, 12), declaresStrategy: oneIn(r, 2),
+		toast: d == PostgreSQL && oneIn(r, 2), dropped: map[string]int{}, declaresStrategy: oneIn(r, 2),
 		partitionBy: pick(r, "none", "day(flotilla.timestamp)", "bucket(2, tag)")}
 	t.keys = []column{{"k1", keyType, true}}
 	if oneIn(r, 2) {
@@ -139,6 +145,7 @@ func (t *Table) Create() string {
 	sql := fmt.Sprintf("CREATE TABLE %s (%s);\n", t.name, strings.Join(parts, ", "))
 	if t.toast {
 		sql += fmt.Sprintf("ALTER TABLE %s SET (toast_tuple_target = 128);\n", t.name)
+		sql += t.keepKeysInline()
 	}
 	if t.fullIdentity {
 		sql += fmt.Sprintf("ALTER TABLE %s REPLICA IDENTITY FULL;\n", t.name)

@@ -40,7 +40,8 @@ func (y *Tally) addEqual(t *Table, row map[string]any) {
 			y.asValue[c.of.name] = true
 		}
 	}
-	if t.history { // the key decides nothing there
+	// A key counts once a change has had to replace an earlier row.
+	if number, version := numbersOf(fmt.Sprint(row["tag"])); t.history || version == number+1 {
 		return
 	}
 	for _, c := range t.keys {
@@ -69,6 +70,9 @@ func (y *Tally) addExcused(cause string) {
 
 // Conclusive reports whether two thirds of the rows were equal. A run must not pass on errors and warnings.
 func (y *Tally) Conclusive() bool { return y.equal > 2*(y.failed+y.excused) }
+
+// Complete reports whether every type was equal as a value and as a key.
+func (y *Tally) Complete() bool { return min(len(y.asValue), len(y.asKey)) == len(y.dialect.types) }
 
 func (y *Tally) String() string {
 	return fmt.Sprintf("%d equal rows, %d error rows and %d rows excused by a warning; "+
