@@ -11,6 +11,9 @@ import (
 	"strings"
 )
 
+// pollsPerStatus spares the worker most requests for the status of a healthy task.
+const pollsPerStatus = 20
+
 // A connector follows one schema of a source. The schema's table ticks serves awaitDelivery.
 type connector struct {
 	worker *debezium
@@ -55,9 +58,10 @@ func (c connector) awaitDelivery(ctx context.Context) error {
 	return c.awaitOffset(ctx, position)
 }
 
-// awaitOffset waits for an offset beyond position. It fails at once if the task has failed.
+// awaitOffset waits for an offset beyond position. It fails early if the task has failed.
 func (c connector) awaitOffset(ctx context.Context, position int64) error {
 	var failure error
+	var polls int
 	err := c.worker.await(ctx, func() error {
 		var answer struct {
 			Offsets [1]struct{ Offset struct{ LSN, Pos int64 } }
@@ -66,7 +70,10 @@ func (c connector) awaitOffset(ctx context.Context, position int64) error {
 		if offset := answer.Offsets[0].Offset; max(offset.LSN, offset.Pos) > position {
 			return nil
 		}
-		failure = c.failure(ctx)
+		polls++
+		if polls%pollsPerStatus == 0 {
+			failure = c.failure(ctx)
+		}
 		if failure != nil {
 			return nil
 		}

@@ -1,4 +1,4 @@
-// Command tables checks Iceberg tables with Spark, PyIceberg and DuckDB. It has six trials.
+// Command tables checks Iceberg tables with Spark, PyIceberg and DuckDB.
 //
 // In the first two, the flights of the demo are produced as Avro in transactions. Some transactions abort, the schema
 // changes, a few records cannot be decoded, and leaders and the committer are killed. The engines must then return what

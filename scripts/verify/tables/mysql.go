@@ -69,8 +69,8 @@ func (m *mysql) command(ctx context.Context, program string, args ...string) *ex
 
 // query runs statements, and returns a line for each row.
 func (m *mysql) query(ctx context.Context, statements string) (string, error) {
-	cmd := m.command(ctx, "mysql", "--protocol=tcp", "--host="+m.host, "--port="+m.port, "--user=root", "--batch", "--raw",
-		"--ssl-mode=disabled", "--skip-column-names", "--binary-mode", "--default-character-set=utf8mb4")
+	cmd := m.command(ctx, "mysql", "--protocol=tcp", "--host="+m.host, "--port="+m.port, "--user=root", "--batch",
+		"--raw", "--ssl-mode=disabled", "--skip-column-names", "--binary-mode", "--default-character-set=utf8mb4")
 	var complaints strings.Builder
 	cmd.Stdin, cmd.Stderr = strings.NewReader("SET sql_mode = 'NO_BACKSLASH_ESCAPES';\n"+statements), &complaints
 	rows, err := cmd.Output()

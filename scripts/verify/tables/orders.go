@@ -28,7 +28,9 @@ var orderColumns = []column{
 	{"placed", "timestamp", seeded.RandomTime("2006-01-02 15:04:05.000000")},
 	{"shipped", "timestamptz", seeded.RandomTime(time.RFC3339Nano)},
 	{"reference", "uuid", func(r *rand.Rand) string { return seeded.RandomText(r, seeded.HexDigits, 32) }},
-	{"label", "bytea", func(r *rand.Rand) string { return `\x` + seeded.RandomText(r, seeded.HexDigits, 2*r.IntN(12)) }},
+	{"label", "bytea", func(r *rand.Rand) string {
+		return `\x` + seeded.RandomText(r, seeded.HexDigits, 2*r.IntN(12))
+	}},
 	{"note", "text", func(r *rand.Rand) string { return seeded.RandomText(r, seeded.Letters, r.IntN(20)) }},
 }
 

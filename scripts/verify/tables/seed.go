@@ -26,7 +26,8 @@ type seedRun struct {
 }
 
 func (s *survey) runSeed(ctx context.Context, plan *seeded.Plan) error {
-	r := &seedRun{survey: s, plan: plan, connector: connector{s.worker, s.source, plan.Name}, reported: map[string]bool{}}
+	r := &seedRun{survey: s, plan: plan, connector: connector{s.worker, s.source, plan.Name},
+		reported: map[string]bool{}}
 	err := r.follow(ctx)
 	if err == nil && plan.Restore {
 		err = r.compareCopies(ctx)
@@ -82,7 +83,8 @@ func (r *seedRun) take(ctx context.Context, step seeded.Step) error {
 func (r *seedRun) create(ctx context.Context) error {
 	specs := []client.TopicSpec{{Name: r.plan.Name + "." + r.plan.Name + ".ticks", Partitions: 1}}
 	for _, table := range r.plan.Tables {
-		specs = append(specs, client.TopicSpec{Name: table.Topic, Partitions: table.Partitions, Settings: table.Settings()})
+		specs = append(specs,
+			client.TopicSpec{Name: table.Topic, Partitions: table.Partitions, Settings: table.Settings()})
 	}
 	for _, spec := range specs {
 		if _, err := r.client.Admin().CreateTopic(ctx, spec); err != nil {

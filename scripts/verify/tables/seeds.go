@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	seedsInFlight = 5
+	seedsInFlight = 8
 	// seedsForAllTypes is the number of seeds from which a run must cover every type.
 	seedsForAllTypes = 50
 )
@@ -82,7 +82,8 @@ func (s *survey) serve(ctx context.Context) (err error) {
 	}
 	// Otherwise the registry would keep most altered columns from reaching a table.
 	anyChange := client.SchemaConfigChange{Set: client.SchemaConfig{Compatibility: "NONE"}}
-	if err := eventually(ctx, func() error { return s.client.Admin().AlterSchemaConfig(ctx, "", anyChange) }); err != nil {
+	err = eventually(ctx, func() error { return s.client.Admin().AlterSchemaConfig(ctx, "", anyChange) })
+	if err != nil {
 		return err
 	}
 	return s.runSeeds(ctx)

@@ -219,7 +219,8 @@ func (p *Plan) equalTime(k kind, want string, got any) bool {
 // intervalMicros reads an interval of ISO 8601. Its years and months have the lengths that PostgreSQL gives them.
 func intervalMicros(iso string) string {
 	var years, months, days, hours, minutes, seconds float64
-	if _, err := fmt.Sscanf(iso, "P%fY%fM%fDT%fH%fM%fS", &years, &months, &days, &hours, &minutes, &seconds); err != nil {
+	_, err := fmt.Sscanf(iso, "P%fY%fM%fDT%fH%fM%fS", &years, &months, &days, &hours, &minutes, &seconds)
+	if err != nil {
 		return ""
 	}
 	days += years*365.25 + months*30

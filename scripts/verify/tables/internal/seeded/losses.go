@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // This file names what Debezium or a converter loses before a record exists. No reader of the topic can notice such a
@@ -15,6 +16,18 @@ var (
 	// nanosFit matches years that are well within 64 bits of nanoseconds.
 	nanosFit = regexp.MustCompile(`^(19|20)\d\d-`)
 )
+
+// inKey returns the type with the values that it may have in a key. There, a snapshot of MySQL reverses the bytes of a
+// bit string, so each value is its own reverse.
+func (p *Plan) inKey(of columnType) columnType {
+	switch {
+	case p.dialect == MySQL && of.name == "bit(12)":
+		of.values = among("0", "100000001", "101000001010")
+	case p.dialect == MySQL && of.name == "bit(64)":
+		of.values = among("0", strings.Repeat("1", 64), strings.Repeat("10", 32))
+	}
+	return of
+}
 
 // sends reports whether a record can have the value.
 func (p *Plan) sends(of columnType, value string) bool {
@@ -37,7 +50,7 @@ var arraysWithPlaceholder = []string{"text[]", "varchar(40)[]", "char(30)[]", "j
 	"bigint[]", "uuid[]"}
 
 // sendsNullIfUnchanged reports whether Debezium may send null for a large value, in place of its placeholder. That
-// stops the connector if the column is required. It looks like an insert's null after a changed key or the unwrapping.
+// stops the connector if the column is required. It looks like an insert's null after a change of the key.
 func (t *Table) sendsNullIfUnchanged(of columnType) bool {
 	if !t.toast || t.fullIdentity {
 		return false
@@ -45,7 +58,12 @@ func (t *Table) sendsNullIfUnchanged(of columnType) bool {
 	if of.array {
 		return !slices.Contains(arraysWithPlaceholder, of.name)
 	}
-	return of.kind == bits || of.kind == figure
+	return of.kind == bits || of.kind == figure || of.kind == binary && t.plan.modes[binaryMode] != "bytes"
+}
+
+// needsFullIdentity reports whether nothing in an update tells that null from a real one.
+func (t *Table) needsFullIdentity(of columnType) bool {
+	return t.sendsNullIfUnchanged(of) && (t.plan.unwrap != "" || t.plan.format == protobuf || of.kind == binary)
 }
 
 // keepKeysInline returns statements for a table without the full replica identity. If its key were out of line, an

@@ -68,9 +68,9 @@ func newTable(p *Plan, name string, keyType columnType) *Table {
 	t := &Table{Topic: p.Name + "." + name, Partitions: pick[int32](r, 1, 1, 3), plan: p, name: name,
 		toast: d == PostgreSQL && oneIn(r, 2), dropped: map[string]int{}, declaresStrategy: oneIn(r, 2),
 		partitionBy: pick(r, "none", "day(flotilla.timestamp)", "bucket(2, tag)")}
-	t.keys = []column{{"k1", keyType, true}}
+	t.keys = []column{{"k1", p.inKey(keyType), true}}
 	if oneIn(r, 2) {
-		t.keys = append(t.keys, column{"k2", pick(r, d.types...), true})
+		t.keys = append(t.keys, column{"k2", p.inKey(pick(r, d.types...)), true})
 	}
 	t.customKey = slices.ContainsFunc(t.keys, func(c column) bool { return c.of.unordered })
 	t.fullIdentity = d == PostgreSQL && (t.customKey || oneIn(r, 2))
@@ -95,7 +95,7 @@ func newTable(p *Plan, name string, keyType columnType) *Table {
 func (t *Table) valueType() columnType {
 	for {
 		of := pick(t.plan.random, t.plan.dialect.types...)
-		if t.plan.unwrap == "" || !t.sendsNullIfUnchanged(of) {
+		if !t.needsFullIdentity(of) {
 			return of
 		}
 	}
