@@ -319,7 +319,7 @@ func (c *committer) send(ctx context.Context, base *format.Table, updates []form
 	ctx, cancel := context.WithTimeout(ctx, requestMax)
 	defer cancel()
 	c.stale = true
-	return c.Catalog.Commit(ctx, format.Commit{Requirements: format.Unchanged(base.Metadata), Updates: updates})
+	return c.Catalog.Commit(ctx, format.NewCommit(base.Metadata, updates))
 }
 
 // tooOld compares wall-clock times, as the removal of orphans does. The monotonic clock stops in a suspended machine.

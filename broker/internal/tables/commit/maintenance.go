@@ -187,8 +187,7 @@ func (c *committer) merge(ctx context.Context, cfg maintain.Config) error {
 		c.merged = began.Sub(time.UnixMilli(c.progress.CommittedMs)) > mergesEndAfter
 		return nil
 	}
-	// The commit repeats the retention of main from the last load, and another program may have changed it since.
-	if _, err := c.load(ctx); err != nil {
+	if _, err := c.confirmBase(ctx, c.table.Metadata); err != nil {
 		return err
 	}
 	return c.commit(ctx, format.AddSnapshot(*snapshot), began)

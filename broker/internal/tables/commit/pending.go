@@ -74,8 +74,7 @@ func (c *committer) noteCommit() {
 
 // commitPending makes the round's data commit. After a failure, the files stay pending.
 func (c *committer) commitPending(ctx context.Context) (err error) {
-	// Another program may have added a tag or changed a retention during the round. No requirement can detect that.
-	c.stale = true
+	c.stale = true // Another program may have committed during the round.
 	for range conflictsMax {
 		if c.stale {
 			if err := c.reload(ctx); err != nil {
@@ -97,12 +96,19 @@ func (c *committer) commitPending(ctx context.Context) (err error) {
 }
 
 func (c *committer) commitOnce(ctx context.Context, p *pending) error {
-	m := c.table.Metadata
 	snapshot, to, err := c.writePending(ctx, p)
 	if err != nil {
 		c.stale = true // Another program may have expired the base.
 		return err
 	}
+	latest, err := c.confirmBase(ctx, c.table.Metadata)
+	if err != nil {
+		return err
+	}
+	if err := c.adopt(latest); err != nil {
+		return err
+	}
+	m := latest.Metadata
 	to.CommittedMs = snapshot.TimestampMs
 	if len(p.files) > 0 || snapshot.Summary["operation"] != "append" {
 		to.Sequence = snapshot.SequenceNumber

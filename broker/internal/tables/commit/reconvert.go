@@ -222,8 +222,7 @@ func (u *upsertProgress) addSurvey(pass *reconvert.Pass) {
 
 // commitTurn never repeats a request. The next turn finds out what has become of it.
 func (c *committer) commitTurn(ctx context.Context, updates []format.Update, began time.Time) error {
-	// The commit repeats the retention of main from the last load, and another program may have changed it since.
-	if _, err := c.load(ctx); err != nil {
+	if _, err := c.confirmBase(ctx, c.table.Metadata); err != nil {
 		return err
 	}
 	c.merged = false

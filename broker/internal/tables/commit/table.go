@@ -62,6 +62,18 @@ func (c *committer) reload(ctx context.Context) error {
 	return c.adopt(table)
 }
 
+// confirmBase comes between the writing of a snapshot for base and its commit, and returns the latest version. Another
+// program may have added a tag or changed a retention meanwhile, which no requirement can detect. The commit repeats
+// the retention of main from this load.
+func (c *committer) confirmBase(ctx context.Context, base *format.Metadata) (*format.Table, error) {
+	c.stale = true
+	latest, err := c.load(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return latest, failed("committing", latest.Metadata.CheckBase(base))
+}
+
 // adopt makes a version the base of the next commit.
 func (c *committer) adopt(table *format.Table) error {
 	found, err := c.inspect(table.Metadata)
@@ -182,6 +194,9 @@ func (c *committer) takeOver(ctx context.Context, table *format.Table, found pro
 	written := c.Now()
 	snapshot, err := c.writeSnapshot(ctx, files, table.Metadata, nil)
 	if err != nil {
+		return nil, err
+	}
+	if _, err := c.confirmBase(ctx, table.Metadata); err != nil {
 		return nil, err
 	}
 	updates := append(format.AddSnapshot(snapshot),

@@ -64,6 +64,7 @@ func Apply(base *Table, c Commit, now time.Time) (*Metadata, error) {
 // clone copies the lists and maps that updates change, and shares their elements.
 func (m *Metadata) clone() *Metadata {
 	c := *m
+	c.partitionIDRaised = false
 	c.Schemas, c.Specs = slices.Clone(m.Schemas), slices.Clone(m.Specs)
 	c.Properties, c.Refs = maps.Clone(m.Properties), maps.Clone(m.Refs)
 	c.Snapshots, c.SnapshotLog = slices.Clone(m.Snapshots), slices.Clone(m.SnapshotLog)

@@ -59,7 +59,9 @@ func parseMetadata(data []byte) (*Metadata, error) {
 			return nil, fmt.Errorf("the current snapshot is %d, but the head of main is %d", *id, main.SnapshotID)
 		}
 	}
+	stored := m.LastPartitionID
 	m.raiseCounters()
+	m.partitionIDRaised = m.LastPartitionID != stored
 	return m, m.validate()
 }
 

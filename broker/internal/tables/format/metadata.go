@@ -40,6 +40,9 @@ type Metadata struct {
 	MetadataLog         []MetadataLogEntry        `json:"metadata-log"`
 	Statistics          []StatisticsFile          `json:"statistics,omitempty"`
 	PartitionStatistics []PartitionStatisticsFile `json:"partition-statistics,omitempty"`
+
+	// partitionIDRaised is set if the catalog has a lower LastPartitionID, so that a requirement of it would always fail.
+	partitionIDRaised bool
 }
 
 // MetadataLogEntry names an earlier metadata file.

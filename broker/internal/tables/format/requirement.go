@@ -3,6 +3,8 @@ package format
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 )
 
 // The types of requirements.
@@ -56,6 +58,40 @@ func Unchanged(base *Metadata) []Requirement {
 		{Type: assertLastColumnID, LastColumnID: new(base.LastColumnID)},
 		{Type: assertSpec, DefaultSpecID: new(base.DefaultSpecID)},
 	}
+}
+
+// NewCommit returns a commit of updates that were made for base. It requires Unchanged, and what else they rely on.
+func NewCommit(base *Metadata, updates []Update) Commit {
+	has := func(action string) bool {
+		return slices.ContainsFunc(updates, func(u Update) bool { return u.Action == action })
+	}
+	required := Unchanged(base)
+	if has(addSpec) && !base.partitionIDRaised {
+		required = append(required, Requirement{Type: assertLastPartitionID, LastPartitionID: new(base.LastPartitionID)})
+	}
+	// Java's catalogs remove a ref together with its snapshot. No requirement can rule out a new ref.
+	if has(removeSnapshots) {
+		for _, name := range slices.Sorted(maps.Keys(base.Refs)) {
+			if name != MainBranch {
+				required = append(required, Requirement{Type: assertRef, Ref: name, SnapshotID: new(base.Refs[name].SnapshotID)})
+			}
+		}
+	}
+	return Commit{Requirements: required, Updates: updates}
+}
+
+// CheckBase wraps ErrConflict unless a snapshot that was written for base can be added to m. A commit to another branch
+// takes the snapshot's sequence number and fails no requirement, so a catalog may not report that as a conflict.
+func (m *Metadata) CheckBase(base *Metadata) error {
+	for _, r := range Unchanged(base) {
+		if err := r.check(m); err != nil {
+			return err
+		}
+	}
+	if m.LastSequenceNumber > base.LastSequenceNumber {
+		return fmt.Errorf("%w: another snapshot has the sequence number %d", ErrConflict, m.LastSequenceNumber)
+	}
+	return nil
 }
 
 func (r Requirement) check(m *Metadata) error {

@@ -12,12 +12,17 @@ import (
 // snapshotsMax bounds the metadata file, which every commit writes and every query reads.
 const snapshotsMax = 1000
 
+// expiredMax bounds the snapshots that one commit removes. A catalog goes through all snapshots for each of them.
+const expiredMax = 1000
+
 // snapshotsWarned is well below the number of snapshots that fill format.MetadataBytesMax.
 const snapshotsWarned = 20_000
 
 // Expire returns the updates that remove the snapshots that are older than retention, or nil. It also removes the
-// oldest ones beyond 1,000. It keeps those that a branch or a tag names, and those that only other branches than main
-// have. It also keeps all that the retention of the table or of a branch covers, however many those are.
+// oldest ones beyond 1,000. It keeps those that a branch or a tag names. It also keeps all that the retention of the
+// table or of a branch covers, however many those are.
+//
+// Each update has one snapshot, because Iceberg's Java library accepted no more until March 2025.
 func Expire(m *format.Metadata, retention time.Duration, now time.Time) []format.Update {
 	own, err := m.Retention()
 	if err != nil || !m.GCEnabled() {
@@ -27,17 +32,14 @@ func Expire(m *format.Metadata, retention time.Duration, now time.Time) []format
 	oldestFirst := slices.SortedStableFunc(slices.Values(m.Snapshots), func(a, b format.Snapshot) int {
 		return cmp.Compare(a.SequenceNumber, b.SequenceNumber)
 	})
-	var ids []int64
+	var updates []format.Update
 	for _, s := range oldestFirst {
-		tooMany := len(m.Snapshots)-len(ids) > snapshotsMax
+		tooMany := len(m.Snapshots)-len(updates) > snapshotsMax
 		if !kept[s.ID] && (tooMany || s.TimestampMs < cutoff) {
-			ids = append(ids, s.ID)
+			updates = append(updates, format.RemoveSnapshots([]int64{s.ID}))
 		}
 	}
-	if len(ids) == 0 {
-		return nil
-	}
-	return []format.Update{format.RemoveSnapshots(ids)}
+	return updates[:min(len(updates), expiredMax)]
 }
 
 // ExpiryWarning says what an operator must change so that a table's snapshots expire, or returns "".
@@ -66,19 +68,13 @@ func protected(m *format.Metadata, table format.Retention, now time.Time) map[in
 		return byID[*s.ParentID]
 	}
 	kept, visited := map[int64]bool{}, map[int64]bool{}
-	if s := m.Current(); s != nil {
-		kept[s.ID] = true
-	}
-	for s := m.Current(); s != nil && !visited[s.ID]; s = parent(s) {
-		visited[s.ID] = true
-	}
 	for _, ref := range m.Refs {
 		kept[ref.SnapshotID] = true
 		if ref.Type != "branch" {
 			continue
 		}
 		for s := byID[ref.SnapshotID]; s != nil && !visited[s.ID]; s = parent(s) {
-			visited[s.ID], kept[s.ID] = true, true
+			visited[s.ID] = true
 		}
 		branch, s := table.Of(ref), byID[ref.SnapshotID]
 		for newer := range int64(len(m.Snapshots)) { // The bound ends a cycle of parents.

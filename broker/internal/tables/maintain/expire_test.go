@@ -35,11 +35,12 @@ func TestExpire(t *testing.T) {
 		{"some are old", history(5), 1997 * time.Second, []int64{1, 2}},
 		{"all are old", history(3), 0, []int64{1, 2}},
 		{"too many", history(snapshotsMax + 2), time.Hour, []int64{1, 2}},
-		{"a branch and a tag", branched, 0, []int64{1, 3, 6}},
+		{"a branch and a tag", branched, 0, []int64{1, 3, 4, 6}},
+		{"a recent branch", branched, 1996 * time.Second, []int64{1, 3}},
 	} {
 		var want []format.Update
-		if c.want != nil {
-			want = []format.Update{format.RemoveSnapshots(c.want)}
+		for _, id := range c.want {
+			want = append(want, format.RemoveSnapshots([]int64{id}))
 		}
 		if got := Expire(c.m, c.retention, time.Unix(2000, 0)); !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
@@ -72,6 +73,7 @@ func TestExpireHonoursTheTable(t *testing.T) {
 		"age of main":      {properties{age: "1"}, refs{"main": branch(5, nil, new(int64(8000)))}, []int64{1}},
 		"shared ancestors": {nil, refs{"audit": branch(3, new(2), nil)}, []int64{1, 4}},
 		"inherited count":  {properties{count: "2"}, refs{"audit": branch(2, nil, nil)}, []int64{3}},
+		"side branch":      {nil, refs{"main": branch(1, nil, nil), "audit": branch(5, new(2), nil)}, []int64{2, 3}},
 		"on no branch":     {properties{age: "6000"}, refs{"main": branch(2, nil, nil)}, []int64{1, 3}},
 	} {
 		m := history(5)
@@ -97,5 +99,12 @@ func TestTheLongerRetentionApplies(t *testing.T) {
 	m.Properties = map[string]string{format.SnapshotAgeProperty: "1"}
 	if got := Expire(m, time.Hour, time.Unix(10, 0)); got != nil {
 		t.Errorf("within the topic's retention, got %v", got)
+	}
+}
+
+func TestALongHistoryExpiresInParts(t *testing.T) {
+	got := Expire(history(3*expiredMax), 0, time.Unix(86400, 0))
+	if len(got) != expiredMax || got[0].SnapshotIDs[0] != 1 {
+		t.Errorf("got %d updates, or not the oldest snapshots", len(got))
 	}
 }
