@@ -152,7 +152,8 @@ func (c *Child) upload(ctx context.Context, s stream) error {
 }
 
 // Finish writes the remaining manifests and then the manifest list. The operation is "append" if rows are only added,
-// "replace" if no row changes, and otherwise "overwrite".
+// "replace" if no row changes, and otherwise "overwrite". An overwrite that adds no data file is stored as "delete",
+// and one that deletes nothing as "append".
 func (c *Child) Finish(ctx context.Context, operation string, now time.Time) (format.Snapshot, error) {
 	streams := slices.SortedFunc(maps.Keys(c.open), func(a, b stream) int {
 		return cmp.Or(cmp.Compare(a.content, b.content), cmp.Compare(a.specID, b.specID),

@@ -71,11 +71,25 @@ func (c *Child) summary(ctx context.Context, operation string, list []iceberg.Ma
 		figures["deleted-records"] = c.removed.rows
 		figures["removed-files-size"] = c.removed.bytes
 	}
-	summary := map[string]string{"operation": operation}
+	summary := map[string]string{"operation": c.narrow(operation)}
 	for key, n := range figures {
 		summary[key] = strconv.FormatInt(n, 10)
 	}
 	return summary
+}
+
+// narrow returns the operation that Iceberg's specification has for the child's changes. Readers of changes skip or
+// refuse a snapshot by its operation. Java's writers look for conflicting deletes in both "overwrite" and "delete".
+func (c *Child) narrow(operation string) string {
+	switch {
+	case operation != "overwrite":
+		return operation
+	case c.added.deleteFiles == 0 && c.removed == tally{}:
+		return "append"
+	case c.added.files == 0:
+		return "delete"
+	}
+	return operation
 }
 
 // count returns the totals that follow from a manifest list. It returns none if a manifest of format 1 lacks counts.
