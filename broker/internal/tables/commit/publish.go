@@ -94,7 +94,7 @@ func (c *committer) note(err error) {
 // noteStop reports whether an error is a reason to stop.
 func (c *committer) noteStop(err error) bool {
 	if errors.Is(err, format.ErrUnsupported) {
-		err = stopUnsupported(err)
+		err = stopUnsupported(err, &c.src)
 	} else if errors.Is(err, format.ErrOutside) {
 		err = stopOutside(err)
 	}
@@ -102,7 +102,7 @@ func (c *committer) noteStop(err error) bool {
 	if !ok {
 		return false
 	}
-	c.report = report{stopped: s.reason}
+	c.report = report{stopped: c.explain(s)}
 	c.pending, c.settled, c.behind, c.committed = nil, false, false, time.Time{}
 	c.calls.abandonAll()
 	if !s.own {

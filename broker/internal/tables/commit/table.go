@@ -26,8 +26,11 @@ func (c *committer) open(ctx context.Context) error {
 		return err
 	}
 	found, err := c.inspect(table.Metadata)
-	if err == nil && !found.belongsTo(&c.src) {
-		table, err = c.takeOver(ctx, table, found)
+	if !found.belongsTo(&c.src) {
+		if err == nil {
+			table, err = c.takeOver(ctx, table, found)
+		}
+		err = beforeTakeover(err)
 	}
 	if err != nil {
 		return err
@@ -99,7 +102,7 @@ func (c *committer) inspect(m *format.Metadata) (p progress, _ error) {
 	}
 	value, ok := m.Properties[ProgressProperty]
 	if !ok {
-		return p, stopUnmarked()
+		return p, stopUnmarked(&c.src)
 	}
 	p, err := parseProgress(value)
 	if err != nil {

@@ -65,6 +65,22 @@ func parseMetadata(data []byte) (*Metadata, error) {
 	return m, m.validate()
 }
 
+// ParseIdentity reads only the UUID, the location and the properties, which all format versions store alike.
+func ParseIdentity(data json.RawMessage) (*Metadata, error) {
+	var file struct {
+		UUID       string            `json:"table-uuid"`
+		Location   string            `json:"location"`
+		Properties map[string]string `json:"properties"`
+	}
+	if err := json.Unmarshal(data, &file); err != nil {
+		return nil, fmt.Errorf("reading the table's metadata: %w", err)
+	}
+	if file.UUID == "" || file.Location == "" {
+		return nil, errNoIdentity
+	}
+	return &Metadata{UUID: file.UUID, Location: file.Location, Properties: file.Properties}, nil
+}
+
 // checkVersion comes first, because the rest of another version's file may not parse.
 func checkVersion(data []byte) error {
 	var head struct {

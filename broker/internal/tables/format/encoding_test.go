@@ -122,8 +122,12 @@ func FuzzParseMetadata(f *testing.F) {
 	f.Add(completeFile())
 	f.Add(must(newTable().Metadata.Encode()))
 	f.Fuzz(func(t *testing.T, data []byte) {
+		identity, identityErr := ParseIdentity(data)
 		if m, err := ParseMetadata(data); err == nil {
 			checkRoundTrip(t, m)
+			if identityErr != nil || identity.UUID != m.UUID || identity.Location != m.Location {
+				t.Errorf("the identity is %+v, %v", identity, identityErr)
+			}
 		}
 	})
 }

@@ -8,6 +8,8 @@ import (
 	"github.com/apache/iceberg-go"
 )
 
+var errNoIdentity = errors.New("the table's UUID or location is missing")
+
 // raiseCounters makes sure that no partition field ID and no sequence number is assigned twice.
 func (m *Metadata) raiseCounters() {
 	m.LastPartitionID = max(m.LastPartitionID, iceberg.PartitionDataIDStart-1)
@@ -22,7 +24,7 @@ func (m *Metadata) raiseCounters() {
 // validate checks what the methods of Metadata and their callers rely on.
 func (m *Metadata) validate() error {
 	if m.UUID == "" || m.Location == "" {
-		return errors.New("the table's UUID or location is missing")
+		return errNoIdentity
 	}
 	return cmp.Or(m.validateSchemas(), m.validateSpecs(), m.validateSnapshots())
 }

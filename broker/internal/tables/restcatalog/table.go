@@ -25,6 +25,8 @@ var ErrDropRefused = errors.New("the catalog refuses the drop")
 // Entry is the catalog's entry for one table.
 type Entry interface {
 	format.Catalog
+	// Identify is a Load with only the fields of format.ParseIdentity. It also reads a table that Load refuses.
+	Identify(context.Context) (*format.Metadata, error)
 	// Purge is a Drop after which the catalog deletes the files. AWS Glue refuses it, and other catalogs may delete more
 	// than the table's own files, so call it only after ErrPurgeRequired.
 	Purge(context.Context) error
@@ -88,6 +90,15 @@ func (t *table) wrap(doing string, err error) error {
 func (t *table) Load(ctx context.Context) (*format.Table, error) {
 	loaded, err := t.fetch(ctx, http.MethodGet, t.path(), nil)
 	return loaded, t.wrap("loading", err)
+}
+
+func (t *table) Identify(ctx context.Context) (*format.Metadata, error) {
+	var result struct{ Metadata json.RawMessage }
+	if err := t.call(ctx, http.MethodGet, t.path(), nil, &result); err != nil {
+		return nil, t.wrap("loading", err)
+	}
+	m, err := format.ParseIdentity(result.Metadata)
+	return m, t.wrap("loading", err)
 }
 
 func (t *table) Create(ctx context.Context, d format.Definition) (*format.Table, error) {

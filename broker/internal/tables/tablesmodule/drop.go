@@ -74,22 +74,22 @@ func (m *Module) planExternalRemoval(ctx context.Context, v *view, keepFiles boo
 	if !v.external || !v.table.External || v.removing {
 		return nil, nil
 	}
-	t, err := m.loadExternal(ctx, v)
+	t, err := m.identifyExternal(ctx, v)
 	if errors.Is(err, format.ErrNoTable) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, api.Errorf(api.CodeStorageError, "cannot drop the table of topic %q: %v", v.name, err)
 	}
-	owner := ownerOf(t.Metadata)
+	owner := ownerOf(t)
 	switch {
-	case v.mayDrop(owner, t.Metadata.UUID):
-		if !keepFiles && !t.Metadata.GCEnabled() {
+	case v.mayDrop(owner, t.UUID):
+		if !keepFiles && !t.GCEnabled() {
 			return nil, api.Errorf(api.CodePolicyViolation, "cannot delete the files of the table of topic %q, because it "+
 				"has %s=false: drop it with --keep-files", v.name, format.GCProperty)
 		}
 		return &state.Removal{ClusterID: v.clusterID, Topic: v.name, KeepFiles: keepFiles, External: true, Owner: owner,
-			Name: v.table.Name, TableUUID: t.Metadata.UUID}, nil
+			Name: v.table.Name, TableUUID: t.UUID}, nil
 	case hasTable(v.topic) && !v.isRenamed():
 		return nil, api.Errorf(api.CodePolicyViolation, "cannot drop the table of topic %q: the catalog's table of that "+
 			"name belongs to another cluster, topic or program: drop or rename it there, or choose another name "+
@@ -121,13 +121,13 @@ func (m *Module) dropIfUnchanged(ctx context.Context, of *state.Removal) error {
 		return err
 	}
 	entry := m.externalEntry(of.Topic, of.Name)
-	t, err := entry.Load(ctx)
+	t, err := entry.Identify(ctx)
 	switch {
-	case errors.Is(err, format.ErrNoTable) || err == nil && isAnotherTable(t.Metadata, of):
+	case errors.Is(err, format.ErrNoTable) || err == nil && isAnotherTable(t, of):
 		return nil
 	case err != nil:
 		return err
-	case ownerOf(t.Metadata) != of.Owner:
+	case ownerOf(t) != of.Owner:
 		return errors.New("it has just been taken over")
 	}
 	return entry.Drop(ctx)
@@ -166,9 +166,9 @@ func (m *Module) confirmDrop(ctx context.Context, of *state.Removal) error {
 	defer cancel()
 	for pause := min(removalWait, wait/3); ctx.Err() == nil; pause = min(pause, dropPollEvery) {
 		ended := m.awaitRemoval(ctx, removalName(of), pause)
-		t, err := m.externalEntry(of.Topic, of.Name).Load(ctx)
+		t, err := m.externalEntry(of.Topic, of.Name).Identify(ctx)
 		switch {
-		case errors.Is(err, format.ErrNoTable) || err == nil && isAnotherTable(t.Metadata, of):
+		case errors.Is(err, format.ErrNoTable) || err == nil && isAnotherTable(t, of):
 			return nil
 		case ended && err != nil:
 			return api.Errorf(api.CodeStorageError, "cannot confirm the drop of the table of topic %q: %v", of.Topic, err)

@@ -173,15 +173,15 @@ func (m *Module) checkStillInCatalog(ctx context.Context, v *view) error {
 	if !v.external || !v.table.External || v.table.Stopped == "" || v.table.TableUUID == "" {
 		return nil
 	}
-	t, err := m.loadExternal(ctx, v)
-	if errors.Is(err, format.ErrNoTable) || err == nil && t.Metadata.UUID != v.table.TableUUID {
+	t, err := m.identifyExternal(ctx, v)
+	if errors.Is(err, format.ErrNoTable) || err == nil && t.UUID != v.table.TableUUID {
 		return v.refuseResume("the catalog no longer has it: begin a new one with " + v.command("delete"))
 	}
 	return nil
 }
 
-func (m *Module) loadExternal(ctx context.Context, v *view) (*format.Table, error) {
+func (m *Module) identifyExternal(ctx context.Context, v *view) (*format.Metadata, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	return m.externalEntry(v.name, v.table.Name).Load(ctx)
+	return m.externalEntry(v.name, v.table.Name).Identify(ctx)
 }

@@ -219,23 +219,24 @@ func (m *Module) dropExternal(ctx context.Context, e *catalog.Entry[state.Remova
 
 // loadDropped returns the table of a removal, or nil if its name has none or another one. It sets KeepFiles if the
 // table's files must stay.
-func (m *Module) loadDropped(ctx context.Context, entry format.Catalog, of *state.Removal) (*format.Metadata, error) {
-	t, err := entry.Load(ctx)
+func (m *Module) loadDropped(ctx context.Context, entry restcatalog.Entry, of *state.Removal,
+) (*format.Metadata, error) {
+	t, err := entry.Identify(ctx)
 	switch {
 	case errors.Is(err, format.ErrNoTable):
 		return nil, nil
 	case err != nil:
 		return nil, err
-	case ownerOf(t.Metadata) != of.Owner || isAnotherTable(t.Metadata, of):
+	case ownerOf(t) != of.Owner || isAnotherTable(t, of):
 		m.log.Warn("the catalog keeps the table of a dropped name, because it is not this topic's", "topic", of.Topic)
 		// With another UUID, an earlier attempt may have dropped this topic's table and left its files.
-		of.KeepFiles = of.KeepFiles || of.TableUUID == t.Metadata.UUID
+		of.KeepFiles = of.KeepFiles || of.TableUUID == t.UUID
 		return nil, nil
-	case !of.KeepFiles && !t.Metadata.GCEnabled():
+	case !of.KeepFiles && !t.GCEnabled():
 		m.log.Warn("the files of a dropped table stay, because it has gc.enabled=false", "topic", of.Topic)
 		of.KeepFiles = true
 	}
-	return t.Metadata, nil
+	return t, nil
 }
 
 // purgeEntry lets the catalog delete the files, unless they are to stay. The request has only the table's name and
@@ -253,12 +254,12 @@ func (m *Module) purgeEntry(ctx context.Context, entry restcatalog.Entry, of *st
 }
 
 // confirmAbsent fails if the catalog has the dropped table again. Another table of its name has other files.
-func confirmAbsent(ctx context.Context, entry format.Catalog, tableUUID string) error {
-	t, err := entry.Load(ctx)
+func confirmAbsent(ctx context.Context, entry restcatalog.Entry, tableUUID string) error {
+	t, err := entry.Identify(ctx)
 	switch {
 	case errors.Is(err, format.ErrNoTable):
 		return nil
-	case err == nil && t.Metadata.UUID == tableUUID:
+	case err == nil && t.UUID == tableUUID:
 		return errors.New("the catalog has the dropped table again")
 	}
 	return err

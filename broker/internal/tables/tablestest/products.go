@@ -18,6 +18,8 @@ type Rules struct {
 	NeedsPurge, RefusesPurge bool
 	// NamespaceLocation is the property location of every namespace.
 	NamespaceLocation string
+	// Upgraded has the UUIDs of the tables that are loaded with format version 3.
+	Upgraded []string
 }
 
 // The rules of AWS Glue and of Amazon S3 Tables.

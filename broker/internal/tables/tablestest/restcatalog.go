@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"sync"
 	"testing"
 
@@ -201,7 +202,12 @@ func (c *RESTCatalog) tableOf(r *http.Request) format.Catalog {
 }
 
 func (c *RESTCatalog) load(r *http.Request) (any, error) {
-	return loaded(c.tableOf(r).Load(r.Context()))
+	t, err := c.tableOf(r).Load(r.Context())
+	if err == nil && slices.Contains(c.currentRules().Upgraded, t.Metadata.UUID) {
+		t = &format.Table{MetadataLocation: t.MetadataLocation, Metadata: new(*t.Metadata)}
+		t.Metadata.FormatVersion = 3
+	}
+	return loaded(t, err)
 }
 
 func (c *RESTCatalog) commit(r *http.Request) (any, error) {
