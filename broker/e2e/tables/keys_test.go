@@ -205,9 +205,9 @@ func TestKeysOfOtherSubjectsAreComparedByValue(t *testing.T) {
 			s.send(pair(narrow+avroLong(1), "old"), pair(narrow+avroLong(2), "old"),
 				pair(wide+avroLong(1), "new"), pair(wide+avroLong(2), ""))
 			s.awaitColumns("t", "value", "new")
-			s.awaitTable("t", "is certain", func(t tables.Table) bool { return t.Rows == 1 && t.Warning == "" })
+			s.awaitTable("t", "is certain", func(t tables.Table) bool { return t.Rows == 1 && t.Reason == "" })
 			s.send(pair("no schema", "other"))
-			s.awaitTable("t", "warns", func(t tables.Table) bool { return strings.Contains(t.Warning, "by their bytes") })
+			s.awaitTable("t", "warns", func(t tables.Table) bool { return strings.Contains(t.Reason, "by their bytes") })
 		})
 	}
 }
@@ -221,5 +221,5 @@ func TestLongsThatFitOtherSubjectsStayApart(t *testing.T) {
 	s.send(pair(narrow+"\x00\x00\x01", "a"), pair(wide+"\x00\x00\x01", "b"),
 		pair(narrow+avroLong(100_000), "c"), pair(wide+avroLong(100_000), "d"))
 	s.awaitColumns("t", "value", "a", "b", "c", "d")
-	s.awaitTable("t", "is certain", func(t tables.Table) bool { return t.Rows == 4 && t.Warning == "" })
+	s.awaitTable("t", "is certain", func(t tables.Table) bool { return t.Rows == 4 && t.Reason == "" })
 }

@@ -117,7 +117,7 @@ func TestReconversionAfterATombstoneWithAnUnknownSchema(t *testing.T) {
 		pair(prefixOf(71)+avroLong(1), ""), pair("last", "junk"))
 	s.awaitColumns("t", "id", "- !", "- !")
 	s.importSchema("t-key", 70, avroID)
-	if got := s.reconvert(0, 2, 2); !strings.Contains(got.Warning, "schema of some keys was unknown") {
+	if got := s.reconvert(0, 2, 2); !strings.Contains(got.Reason, "schema of some keys was unknown") {
 		t.Errorf("the table is %+v", got)
 	}
 }
