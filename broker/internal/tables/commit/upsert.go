@@ -209,7 +209,8 @@ func (p *pending) edit(ctx context.Context, cfg datafile.Config, m *format.Metad
 	if err != nil {
 		return nil, err
 	}
-	changes := upsert.Changes{Files: p.files, Removals: p.removals, Truncated: p.truncated, Comparison: p.to.Upsert.Keys.comparison(),
+	changes := upsert.Changes{Files: p.files, Removals: p.removals, Truncated: p.truncated,
+		Comparison:      p.to.Upsert.Keys.comparison(),
 		EarlierRemovals: p.to.Upsert.removalFiles(cfg.Files.Location()), Aliases: p.to.Upsert.aliases()}
 	p.search = upsert.NewSearch(changes, ids, cfg.MemoryBytes)
 	return e, nil

@@ -40,6 +40,7 @@ func spellings() [][]string {
 	open := of("map", `,"keys":{"type":"array","items":{"type":"int8"}},"values":{"type":"string"}`)
 	reading := of("struct", `,"fields":[{"field":"n","type":"float"},`+
 		`{"field":"at","type":"string","name":"io.debezium.time.ZonedTime"}]`)
+	document := of("string", `,"name":"io.debezium.data.Json"`)
 	long := strings.Repeat("x", 2000)
 	return [][]string{
 		{zoned(`"2024-01-01T10:00:00.12Z"`), zoned(`"2024-01-01T10:00:00.120Z"`), zoned(`"2024-01-01T12:00:00.12+02:00"`)},
@@ -57,6 +58,7 @@ func spellings() [][]string {
 		{scaled("2")(`"Dw=="`)}, {scaled("1")("-1.5")}, {scaled("0")("1e30"), scaled("3")("1e30")},
 		{reading(`{"n":16777217,"at":"10:00:00Z"}`), reading(`{"at":"10:00:00.0Z","n":1.6777217E7}`)},
 		{reading(`{"n":16777216,"at":"10:00:00Z"}`)},
+		{document(`"[1, 2]"`), document(`"[1,2]"`)}, {document(`"[1,2]3"`)},
 		{double("0"), double("-0.0")}, {double("0.5"), of("float", "")("5e-1")}, {double(`"NaN"`)},
 		{text(`"é"`), text(`"\u00e9"`)}, {text(`"100"`)}, {text(`"` + long + `a"`)}, {text(`"` + long + `b"`)},
 		{list(`["a","b"]`)}, {list(`["b","a"]`)}, {list(`["a\u0000\u0000\u0004b"]`)}, {list(`[""]`)}, {list(`[null]`)},
@@ -95,7 +97,7 @@ func TestOnlyEqualKeysHaveOneID(t *testing.T) {
 
 // Tables store IDs. With other ones, new records would not replace the rows of an earlier release.
 func TestStoredIDs(t *testing.T) {
-	const want = "37be6cf335ca08d7"
+	const want = "3e034a469755d34d"
 	hash := sha256.New()
 	for _, same := range spellings() {
 		id, _ := idOf(same[0])

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"io"
 	"regexp"
@@ -89,6 +90,15 @@ func (p planner) logical(t *typed.Type) (class string, _ attempt) {
 				s.appendBytes(decoded)
 			}
 			return err == nil
+		}
+	case name == "io.debezium.data.Json": // MySQL's snapshots have spaces, and its binlog has none.
+		return "json", func(s *state, v typed.Value) bool {
+			s.varies = true
+			valid := json.Valid(v.Bytes)
+			if valid {
+				s.appendJSON(v.Bytes)
+			}
+			return valid
 		}
 	case name == "io.debezium.time.ZonedTime": // In PostgreSQL, times with different zones are never equal.
 		return "zoned time", func(s *state, v typed.Value) bool {

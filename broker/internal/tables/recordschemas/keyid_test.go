@@ -76,8 +76,9 @@ func TestKeysHaveOneIDInEveryFormat(t *testing.T) {
 		xy = `{"type":"record","name":"a.K","fields":[{"name":"x","type":"int"},{"name":"y","type":"int"}]}`
 		yx = `{"type":"record","name":"K","namespace":"a","fields":[{"name":"y","type":["null","long"]},` +
 			`{"name":"x","type":{"type":"bytes","logicalType":"decimal","precision":5,"scale":1}}]}`
-		object              = `{"title":"a.K","type":"object","properties":{"x":{"type":"integer"},"y":{"type":"integer"}}}`
-		connect             = `{"type":"struct","name":"a.K","fields":[{"field":"x","type":"int8"},{"field":"y","type":"int64"}]}`
+		object  = `{"title":"a.K","type":"object","properties":{"x":{"type":"integer"},"y":{"type":"integer"}}}`
+		connect = `{"type":"struct","name":"a.K","fields":[{"field":"x","type":"int8"},{"field":"y","type":"int64"}]}`
+
 		message, at, number = "int32 x = 1; int32 y = 2;", "google.protobuf.Timestamp at = 1;", `{"type":"number"}`
 	)
 	k, zeros := keyIDs{t}, strings.Repeat("\x00", 11)
