@@ -15,9 +15,10 @@ import (
 // has the machine to itself, and one cluster for all rows. tailrows.go has the disturbances.
 
 const (
-	tailRate = 500 // records per second
-	// The warm-up lasts so long for Kafka, and for the clients alone, unless -warm is less.
-	tailWarmKafka, tailWarmClients = 100 * time.Second, 10 * time.Second
+	// tailRate is in records per second. It must not saturate two cores, or the rows would measure the wait for them.
+	tailRate = 250
+	// A pass of the warm-up runs the load so long for Kafka, and for the clients alone.
+	tailWarmKafka, tailWarmClients = 40 * time.Second, 5 * time.Second
 )
 
 func (c *config) tail(ctx context.Context, results *report) error {
@@ -62,19 +63,44 @@ func (c *config) tail(ctx context.Context, results *report) error {
 	return errors.Join(errs...)
 }
 
-// warmForTail runs the load at a higher rate, so that the JVMs compile its code.
+// warmForTail runs the loads so that the JVMs compile their code. Kafka repeats them until its compilers rest, or -warm
+// has passed.
 func (r *run) warmForTail(ctx context.Context) error {
-	warm := tailWarmClients
-	if r.name == kafkaName {
-		warm = tailWarmKafka
-	}
-	warm = min(warm, r.cfg.warm)
-	if warm == 0 {
+	if r.cfg.warm == 0 {
 		return nil
 	}
+	if r.name != kafkaName {
+		return r.tailWarmPass(ctx, tailWarmClients)
+	}
+	pids := r.sys.pids()
+	restore := favourCompilers(pids)
+	defer restore()
+	for end := time.Now().Add(r.cfg.warm); time.Now().Before(end); {
+		start, before := time.Now(), compilerCPU(pids)
+		if err := r.tailWarmPass(ctx, tailWarmKafka); err != nil {
+			return err
+		}
+		share := 100 * (compilerCPU(pids) - before) / time.Since(start).Seconds() / float64(runtime.NumCPU())
+		progress("%s: its JIT compilers used %.1f%% of the machine", r.name, share)
+		if share < compilersAtRest {
+			break
+		}
+	}
+	return nil
+}
+
+// tailWarmPass has a new topic and new clients, like each row, because they make a JVM discard compiled code.
+func (r *run) tailWarmPass(ctx context.Context, length time.Duration) error {
 	return r.withKeyedTopic(ctx, func(topic string) error {
-		_, err := r.runKeyed(ctx, topic, 4*tailRate, clientDefaults, fmt.Sprint(warm.Milliseconds()))
-		return err
+		if _, err := r.runKeyed(ctx, topic, 0, keyedBatchBytes, fmt.Sprint(length.Milliseconds()/5)); err != nil {
+			return err
+		}
+		k, err := r.runKeyed(ctx, topic, 2*tailRate, clientDefaults, fmt.Sprint(length.Milliseconds()))
+		if err != nil {
+			return err
+		}
+		progress("%s: warm-up at twice the rate: p50 of %.1f ms, p99 of %.0f ms", r.name, k.EndToEnd.P50, k.EndToEnd.P99)
+		return nil
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -135,17 +136,44 @@ func series(samples []float64) string {
 
 // compilerCPU returns the seconds of CPU that HotSpot's compiler threads have used in some processes.
 func compilerCPU(pids []int) (seconds float64) {
+	for _, t := range compilerThreads(pids) {
+		seconds += t.cpu
+	}
+	return seconds
+}
+
+// favourCompilers raises the priority of the compiler threads, which otherwise get a small share of a saturated
+// machine. Without CAP_SYS_NICE it has no effect, and the warm-up takes longer.
+func favourCompilers(pids []int) (restore func()) {
+	threads := compilerThreads(pids)
+	shift := func(by int) {
+		for _, t := range threads {
+			_ = syscall.Setpriority(syscall.PRIO_PROCESS, t.id, t.nice+by)
+		}
+	}
+	shift(-10)
+	return func() { shift(0) }
+}
+
+type compilerThread struct {
+	id, nice int
+	cpu      float64 // seconds
+}
+
+func compilerThreads(pids []int) (found []compilerThread) {
 	for _, pid := range pids {
 		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
 		for _, path := range threads {
 			stat, _ := os.ReadFile(path) // the thread may have ended
 			_, rest, _ := strings.Cut(string(stat), " CompilerThre) ")
-			if fields := strings.Fields(rest); len(fields) > 12 {
+			if fields := strings.Fields(rest); len(fields) > 16 {
+				id, _ := strconv.Atoi(filepath.Base(filepath.Dir(path)))
+				nice, _ := strconv.Atoi(fields[16])
 				user, _ := strconv.ParseFloat(fields[11], 64)
 				system, _ := strconv.ParseFloat(fields[12], 64)
-				seconds += (user + system) / 100
+				found = append(found, compilerThread{id: id, nice: nice, cpu: (user + system) / 100})
 			}
 		}
 	}
-	return seconds
+	return found
 }
