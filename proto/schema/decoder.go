@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/proto/schema/internal/avro"
+	"github.com/flotilla-log/flotilla/proto/schema/internal/protobuf"
 	"github.com/flotilla-log/flotilla/proto/schema/typed"
 )
 
@@ -32,7 +33,7 @@ func (s *Schema) JSONDecoder(indexes []int) (typed.Decoder, error) {
 	if err != nil {
 		return nil, err
 	}
-	return jsonDecoder{inner, s, slices.Clone(indexes)}, nil
+	return jsonDecoder{Decoder: inner, schema: s, indexes: slices.Clone(indexes)}, nil
 }
 
 // AnnotatedDecoder is like Decoder, but its types have a typed.Source, and it leaves their interpretation to the
@@ -53,7 +54,18 @@ func (s *Schema) AnnotatedJSONDecoder(indexes []int) (typed.Decoder, error) {
 	if err != nil {
 		return nil, err
 	}
-	return jsonDecoder{inner, s, slices.Clone(indexes)}, nil
+	return jsonDecoder{Decoder: inner, schema: s, indexes: slices.Clone(indexes)}, nil
+}
+
+// ConnectJSONDecoder is AnnotatedJSONDecoder for the payloads of Kafka Connect's JsonConverter. Bytes and decimals are
+// in base64, a string that could be either a number or base64 is an error unless the schema decides, and a null stays
+// null also in a Protobuf field without presence.
+func (s *Schema) ConnectJSONDecoder(indexes []int) (typed.Decoder, error) {
+	inner, err := s.AnnotatedDecoder(indexes)
+	if err != nil {
+		return nil, err
+	}
+	return jsonDecoder{Decoder: inner, schema: s, indexes: slices.Clone(indexes), connect: true}, nil
 }
 
 // decoder classifies the errors of a format's decoder.
@@ -73,21 +85,31 @@ type jsonDecoder struct {
 	typed.Decoder
 	schema  *Schema
 	indexes []int
+	connect bool
 }
 
 func (d jsonDecoder) Decode(text []byte) (_ typed.Value, err error) {
-	payload := bytes.TrimPrefix(text, []byte("\uFEFF"))
+	text = bytes.TrimPrefix(text, []byte("\uFEFF"))
+	payload := text
 	if d.schema.typ != JSON {
 		if payload, err = d.encode(payload); err != nil {
 			return typed.Value{}, err
 		}
 	}
-	return d.Decoder.Decode(payload)
+	v, err := d.Decoder.Decode(payload)
+	if err != nil || !d.connect || d.schema.typ != Protobuf {
+		return v, err
+	}
+	defer classify(ErrPayload, &err)
+	return protobuf.AsConnectWrote(d.Type(), v, text)
 }
 
 func (d jsonDecoder) encode(text []byte) (_ []byte, err error) {
 	defer classify(ErrPayload, &err)
 	if a, ok := d.schema.parsed.(*avro.Schema); ok {
+		if d.connect {
+			return a.FromConnectJSON(text)
+		}
 		return a.FromPlainJSON(text)
 	}
 	return d.schema.parsed.FromJSON(text, d.indexes)

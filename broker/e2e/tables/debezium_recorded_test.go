@@ -44,6 +44,28 @@ func TestRecordedEventsOfDebezium(t *testing.T) {
 	}
 }
 
+// With schemas.enable=false, JsonConverter writes only the payloads. The subjects have the Avro converter's schemas.
+func TestRecordedEventsAsPlainJSON(t *testing.T) {
+	t.Parallel()
+	s := startConnector(t, converter{}, settings.Latest, true).site
+	all := recordings(t)
+	plain := all["JsonConverter"]
+	for _, r := range all {
+		plain.Schemas = append(plain.Schemas, r.Schemas...)
+	}
+	payload := func(message []byte) []byte {
+		var m struct{ Payload json.RawMessage }
+		if message != nil {
+			s.must(json.Unmarshal(message, &m))
+		}
+		return m.Payload
+	}
+	for i, r := range plain.Records {
+		plain.Records[i].Key, plain.Records[i].Value = payload(r.Key), payload(r.Value)
+	}
+	plain.replay(s)
+}
+
 func (r recording) replay(s *site) {
 	for _, schema := range r.Schemas {
 		s.register(schema.Subject, client.Schema{Text: schema.Text})

@@ -34,6 +34,8 @@ func decimalReader(t *typed.Type) func(typed.Value) number {
 	case name != typed.ConnectDecimal || err != nil:
 	case t.Kind == typed.Binary:
 		return func(v typed.Value) number { return number{fromTwosComplement(v.Bytes), scale} }
+	case t.Kind == typed.String && t.Source.JSONSchema:
+		return func(v typed.Value) number { return parseBase64OrNumber(v.Bytes, scale) }
 	case t.Kind == typed.String || t.Kind == typed.Double:
 		return func(v typed.Value) number { return parseNumber(string(v.Bytes)) }
 	}
@@ -71,6 +73,15 @@ func fromTwosComplement(b []byte) *big.Int {
 		n.Sub(n, new(big.Int).Lsh(big.NewInt(1), uint(8*len(b))))
 	}
 	return n
+}
+
+// parseBase64OrNumber prefers base64, which is the only string that Kafka Connect writes for its type Decimal.
+func parseBase64OrNumber(text []byte, scale int64) number {
+	b, err := base64.StdEncoding.AppendDecode(nil, text)
+	if err != nil || len(b) == 0 {
+		return parseNumber(string(text))
+	}
+	return number{fromTwosComplement(b), scale}
 }
 
 // parseNumber reads a JSON number.

@@ -38,6 +38,8 @@ type table struct {
 	schema  *iceberg.Schema
 	data    map[string][]byte
 	written []format.DataFile
+	// plainJSON makes the values those of JsonConverter in the mode latest.
+	plainJSON bool
 }
 
 func newTable(t testing.TB) *table {
@@ -92,12 +94,15 @@ func (tb *table) write(s *schema.Schema, annotated bool, values ...string) []row
 	if annotated {
 		build = s.AnnotatedDecoder
 	}
+	if tb.plainJSON {
+		build = s.ConnectJSONDecoder
+	}
 	d, err := build(nil)
 	check(tb.t, err)
 	w, binding, refusal := tb.bind(d.Type())
 	for _, text := range values {
 		payload := []byte(text)
-		if s.Type() != schema.JSON {
+		if s.Type() != schema.JSON && !tb.plainJSON {
 			payload, err = s.FromJSON(payload, nil)
 			check(tb.t, err)
 		}

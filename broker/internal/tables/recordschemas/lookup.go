@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas/payloads"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/settings"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/schema"
 	"github.com/flotilla-log/flotilla/proto/schema/schemaid"
@@ -96,7 +97,7 @@ func (r *Resolver) load(ctx context.Context, of ref) (*loaded, error) {
 }
 
 func (r *Resolver) fetch(ctx context.Context, of ref) (*loaded, error) {
-	s := &loaded{ref: of, annotated: r.cfg.Columns}
+	s := &loaded{ref: of, annotated: r.cfg.Columns, latest: r.cfg.Mode == settings.Latest, debezium: r.cfg.Debezium}
 	req := schemas.IDRequest{ID: of.id.Number, GUID: schemas.GUID(of.id.GUID), Scope: r.ownSubject}
 	var version schemas.Version
 	if of.subject != "" {

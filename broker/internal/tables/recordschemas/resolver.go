@@ -5,6 +5,7 @@
 //	keys.go        how a key names its schema
 //	keyencoding.go which schemas encode keys alike
 //	keyname.go     the name of a key's record
+//	plainjson.go   which program has written the JSON of the mode latest
 //	pulsar.go      the schemas of Pulsar's producers
 //	primitives.go  Pulsar's primitive types
 //	keyvalue.go    Pulsar's type KEY_VALUE
@@ -55,6 +56,8 @@ type Config struct {
 	Subject string
 	// Columns is that of convert.Request. It selects annotated decoders, and allows embedded schemas.
 	Columns bool
+	// Debezium is that of settings.Table.
+	Debezium bool
 	// Reads counts the reads of the log that have returned. An answer that a registration can change holds only for the
 	// records that were read before the question.
 	Reads func() int64
@@ -252,6 +255,8 @@ type loaded struct {
 	decoders []decoderFor
 	// annotated is Config.Columns.
 	annotated bool
+	// latest is set in that mode, and debezium is Config.Debezium.
+	latest, debezium bool
 	// pulsar is nil unless Pulsar's front end has registered the schema.
 	pulsar *pulsarVersion
 }
@@ -282,7 +287,7 @@ func (s *loaded) decoderFor(u use, indexes []int) (decoderFor, error) {
 			return d, nil
 		}
 	}
-	decoder, err := buildDecoder(s.parsed, s.annotated, u.json, indexes)
+	decoder, err := s.newDecoder(u, indexes)
 	if err != nil {
 		return decoderFor{}, undecodable{fmt.Errorf("%s: %w", s.ref, err)}
 	}
@@ -297,6 +302,13 @@ func (s *loaded) decoderFor(u use, indexes []int) (decoderFor, error) {
 	}
 	s.decoders = append(s.decoders, d)
 	return d, nil
+}
+
+func (s *loaded) newDecoder(u use, indexes []int) (typed.Decoder, error) {
+	if s.annotated && s.latest && u.json {
+		return plainJSONDecoder(s.parsed, s.debezium)
+	}
+	return buildDecoder(s.parsed, s.annotated, u.json, indexes)
 }
 
 func buildDecoder(s *schema.Schema, annotated, json bool, indexes []int) (typed.Decoder, error) {

@@ -99,7 +99,7 @@ func (m *Module) onConvert(ctx context.Context, req *convert.Request) (*convert.
 func (m *Module) schemasOf(t *metadata.Topic, req *convert.Request, reads func() int64) convert.Schemas {
 	return recordschemas.New(recordschemas.Config{Registry: m.cfg.Registry, Topic: t.Name,
 		Settings: t.Settings, Ledger: pulsar.LedgerOf(t.Incarnation), Mode: req.Mode,
-		Subject: req.Subject, Columns: req.Columns, Reads: reads})
+		Subject: req.Subject, Columns: req.Columns, Debezium: req.Debezium, Reads: reads})
 }
 
 // admit repeats the committer's checks, because the committer may be an old one, or have another configuration.

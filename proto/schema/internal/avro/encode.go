@@ -44,10 +44,11 @@ const (
 	input
 	readableInput
 	mixedInput
-	plainInput // mixedInput, in which a string that may be text or bytes is text
+	plainInput   // mixedInput, in which a string that may be text or bytes is text
+	connectInput // plainInput with bytes in base64
 )
 
-func (p purpose) isMixed() bool { return p == mixedInput || p == plainInput }
+func (p purpose) isMixed() bool { return p == mixedInput || p == plainInput || p == connectInput }
 
 type encoder struct {
 	purpose   purpose
@@ -71,6 +72,8 @@ func (e *encoder) value(n *node, v any, depth int) error {
 		return format.ErrTooDeep
 	case n.kind == "union":
 		return e.union(n, v, depth)
+	case e.purpose == connectInput && isWrittenBytes(n, v) && !e.inDefault:
+		return e.connectBytes(n, v.(string), depth)
 	case e.purpose == readableInput && n.logical.name != "" && !e.inDefault:
 		return e.logicalValue(n, v, depth)
 	case e.purpose.isMixed() && n.logical.name != "" && !e.inDefault:
@@ -252,8 +255,17 @@ func (e *encoder) defaultValue(record *node, i, depth int) error {
 	return e.value(record.children[i], v, depth)
 }
 
+// mayNameBranch reports whether an object may be a union's value with the name of its branch. From Kafka Connect,
+// {"null": null} is a map.
+func (e *encoder) mayNameBranch(o *format.Object) bool {
+	if len(o.Keys) != 1 || e.inDefault {
+		return false
+	}
+	return e.purpose != connectInput || o.Keys[0] != "null"
+}
+
 func (e *encoder) union(n *node, v any, depth int) error {
-	if o, ok := v.(*format.Object); ok && len(o.Keys) == 1 && !e.inDefault {
+	if o, ok := v.(*format.Object); ok && e.mayNameBranch(o) {
 		e.steps -= len(n.children) / 16
 		if i := slices.IndexFunc(n.children, func(branch *node) bool { return branch.name == o.Keys[0] }); i >= 0 {
 			e.integer(i)

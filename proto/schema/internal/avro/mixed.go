@@ -49,7 +49,7 @@ func (e *encoder) mixedValue(n *node, v any, depth int) error {
 func (e *encoder) byteString(n *node, text string, depth int) error {
 	e.steps -= len(text) / 16
 	if writtenText.MatchString(text) {
-		if e.purpose == plainInput {
+		if e.purpose != mixedInput {
 			return e.logicalValue(n, text, depth)
 		}
 		remedy := "turn on the option readable"
