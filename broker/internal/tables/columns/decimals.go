@@ -14,7 +14,15 @@ const (
 	maxPrecision = 38
 	// maxDecimalDigits limits the digits and the scale of a decimal. PostgreSQL lets a column declare as many.
 	maxDecimalDigits = 1000
+	// scaleModulus is the range of the 11 bits in which PostgreSQL stores a column's scale.
+	scaleModulus = 1 << 11
 )
+
+// isWrapped reports whether a scale stands for a negative one. Debezium reads PostgreSQL's bits without their sign, so
+// numeric(5,-2) has the scale 2046, and its values have as many zeros after the point.
+func isWrapped(scale int64) bool {
+	return scaleModulus-maxDecimalDigits <= scale && scale < scaleModulus
+}
 
 // number is a decimal of any size. Its unscaled value is nil if it is malformed.
 type number struct {
@@ -102,6 +110,9 @@ func decimalType(parameters map[string]string) *typed.Type {
 	if err != nil {
 		return stringType
 	}
+	if isWrapped(scale) {
+		scale -= scaleModulus
+	}
 	precision, err := strconv.ParseInt(parameters[typed.PrecisionParameter], 10, 32)
 	if err != nil || precision < 1 {
 		precision = maxPrecision + min(scale, 0)
@@ -148,7 +159,7 @@ func decimalForm(at place, declared *typed.Type, read func(typed.Value) number) 
 	t := decimalColumn(at, declared)
 	limit := powerOfTen(int64(t.Precision))
 	return form{typ: t, convert: func(v typed.Value) (typed.Value, error) {
-		n := read(v)
+		n := read(v).unwrapped()
 		if !n.valid() {
 			return v, at.cannotHold("a decimal that is malformed or has more than %d digits", maxDecimalDigits)
 		}
@@ -170,6 +181,18 @@ var twoTo128, decimalLimit = new(big.Int).Lsh(big.NewInt(1), 128), powerOfTen(ma
 
 func powerOfTen(exponent int64) *big.Int {
 	return new(big.Int).Exp(big.NewInt(10), big.NewInt(exponent), nil)
+}
+
+// unwrapped removes the zeros that a wrapped scale has added. It never changes the value.
+func (n number) unwrapped() number {
+	const bitsMax = 4 * (scaleModulus + maxDecimalDigits)
+	if n.unscaled == nil || !isWrapped(n.scale) || n.unscaled.BitLen() > bitsMax {
+		return n
+	}
+	if whole, exact := n.rescale(0); exact {
+		return number{whole, 0}
+	}
+	return n
 }
 
 func (n number) valid() bool {

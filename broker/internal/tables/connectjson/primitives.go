@@ -9,8 +9,9 @@ import (
 	"github.com/flotilla-log/flotilla/proto/schema/typed"
 )
 
-// decimalDigitsMax bounds the length, the exponent and the scale of a decimal that is a JSON number.
-const decimalDigitsMax = 1000
+// decimalDigitsMax bounds the length, the exponent and the scale of a decimal that is a JSON number. Debezium writes
+// up to 2,047 zeros after the point for a negative scale of PostgreSQL.
+const decimalDigitsMax = 3072
 
 func primitive(t *typed.Type, text []byte) (typed.Value, error) {
 	switch t.Kind {

@@ -1,7 +1,10 @@
 package evolution
 
 import (
+	"encoding/base64"
 	"fmt"
+	"math/big"
+	"strings"
 	"testing"
 )
 
@@ -34,5 +37,27 @@ func TestDecimalsChangeTheirScale(t *testing.T) {
 		tb := newTable(t)
 		tb.write(c.first.parse(t), true)
 		tb.expect(c.second, true, `{"c":`+c.value+`}`, c.want)
+	}
+}
+
+// Debezium gives numeric(5,-2) the scale 2046.
+func TestNegativeScaleOfPostgreSQL(t *testing.T) {
+	const parameters = `"scale":"2046","connect.decimal.precision":"5"`
+	avro := inAvro(`{"type":"bytes","logicalType":"decimal","precision":5,"scale":2046,"connect.name":"` + connect +
+		`Decimal","connect.parameters":{` + parameters + `}}`)
+	for _, s := range []source{avro, jsonDecimal(parameters)} {
+		for _, whole := range []string{"0", "1234500"} {
+			n, _ := new(big.Int).SetString(whole+strings.Repeat("0", 2046), 10)
+			value := `{"c":"` + base64.StdEncoding.EncodeToString(n.FillBytes(make([]byte, n.BitLen()/8+1))) + `"}`
+			fresh, released := newTable(t), newTable(t)
+			released.write(inAvro(`"string"`).parse(t), true)
+			for column, tb := range map[string]*table{"decimal(7, 0)": fresh, "string": released} {
+				tb.plainJSON = true
+				tb.expect(s, true, value, "c="+whole)
+				if got, _ := tb.schema.FindTypeByName("c"); got.String() != column {
+					t.Errorf("%s has the column %s, want %s", s.text, got, column)
+				}
+			}
+		}
 	}
 }

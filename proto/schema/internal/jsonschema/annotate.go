@@ -7,6 +7,7 @@ import (
 	"math/big"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 
 	lib "github.com/santhosh-tekuri/jsonschema/v6"
@@ -123,9 +124,10 @@ func replaceProperties(c *column, given map[string]any) {
 
 // numericDecimal returns the text itself if it is no decimal.
 func numericDecimal(text, scaleText string) any {
-	const maxBytes, maxScale = 512, 1000
+	// Debezium gives a negative scale of PostgreSQL as one up to 2,047, and pads the values with zeros.
+	const maxBytes, maxScale, maxPaddedScale = 1280, 1000, 2047
 	scale, err := strconv.Atoi(scaleText)
-	if err != nil || scale < -maxScale || scale > maxScale {
+	if err != nil || scale < -maxScale || scale > maxPaddedScale {
 		return text
 	}
 	b, err := base64.StdEncoding.DecodeString(text)
@@ -136,5 +138,12 @@ func numericDecimal(text, scaleText string) any {
 	if int8(b[0]) < 0 {
 		n.Sub(n, new(big.Int).Lsh(big.NewInt(1), uint(8*len(b))))
 	}
-	return json.Number(fmt.Sprintf("%de%d", n, -scale))
+	if scale <= maxScale {
+		return json.Number(fmt.Sprintf("%de%d", n, -scale))
+	}
+	whole, padded := strings.CutSuffix(n.String(), strings.Repeat("0", scale))
+	if !padded && n.Sign() != 0 {
+		return text
+	}
+	return json.Number(whole)
 }
