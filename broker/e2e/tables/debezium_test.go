@@ -152,3 +152,19 @@ func TestDebeziumWaitsInRawModeAndReadsPlainJSON(t *testing.T) {
 	c.set("t", settings.ModeKey, string(settings.Latest))
 	c.awaitColumns("t", "flotilla_key.id name", "2 b")
 }
+
+// The rows are those of ExtractNewRecordState with delete.tombstone.handling.mode=rewrite-with-tombstone.
+func TestUnwrappedEventsOfDebezium(t *testing.T) {
+	t.Parallel()
+	s := startWithColumns(t)
+	s.c.CreateTopic("t", 1, 1, tableSettings(settings.Schema, settings.UpsertKey, "true")...)
+	row := func(id int, name string, deleted bool) *client.Record {
+		return pair(fmt.Sprint(id), embedded(`{"field":"id","type":"int32"},{"field":"name","type":"string"},`+
+			`{"field":"__deleted","type":"string"}`, fmt.Sprintf(`{"id":%d,"name":%q,"__deleted":"%t"}`, id, name, deleted)))
+	}
+	s.send(row(1, "large", false), row(1, "__debezium_unavailable_value", false), row(2, "b", true))
+	s.awaitColumns("t", "id name __deleted", "1 - false !", "2 b true")
+	s.awaitLastError("t", "REPLICA IDENTITY")
+	s.send(row(1, "a", false), pair("2", ""))
+	s.awaitColumns("t", "id name __deleted", "1 a false")
+}

@@ -51,9 +51,20 @@ func (c *call) fillChange(p *cursor, row *datafile.Row, t *typed.Type, value typ
 		return addsRow, err
 	}
 	unavailable := event.ClearUnavailable()
-	if err := c.fillColumns(p, row, event.Type, event.Row); err != nil {
-		return addsRow, err
+	return addsRow, c.fillAvailable(p, row, event.Type, event.Row, unavailable)
+}
+
+// fillUnwrapped is fillColumns for a value that may be the row of a change event, as after ExtractNewRecordState.
+func (c *call) fillUnwrapped(p *cursor, row *datafile.Row, t *typed.Type, value typed.Value) error {
+	unavailable := debezium.ClearPlaceholders(t, value)
+	return c.fillAvailable(p, row, t, value, unavailable)
+}
+
+// fillAvailable makes an error row that keeps its columns, unless unavailable is nil.
+func (c *call) fillAvailable(p *cursor, row *datafile.Row, t *typed.Type, value typed.Value, unavailable error) error {
+	if err := c.fillColumns(p, row, t, value); err != nil {
+		return err
 	}
 	row.Partial = unavailable != nil
-	return addsRow, unavailable
+	return unavailable
 }

@@ -201,7 +201,7 @@ func (c *call) fillValue(p *cursor, batch *record.Header, row *datafile.Row) (ef
 	if c.req.Debezium {
 		return c.fillChange(p, row, decoder.Type(), value)
 	}
-	return addsRow, c.fillColumns(p, row, decoder.Type(), value)
+	return addsRow, c.fillUnwrapped(p, row, decoder.Type(), value)
 }
 
 // fillColumns fails if the table can never hold the type.

@@ -39,6 +39,9 @@ type Event struct {
 	Row  typed.Value
 	// Time is a TimestampTZ that says when the database made the change, or null.
 	Time typed.Value
+
+	// lacksOldRow is set for an update in a PostgreSQL table without REPLICA IDENTITY FULL.
+	lacksOldRow bool
 }
 
 // Unwrap reads a value of the type t. The value must not be null.
@@ -63,6 +66,7 @@ func Unwrap(t *typed.Type, v typed.Value) (Event, error) {
 			return Event{}, fmt.Errorf("the change event has the operation %q, but no row in the field after", op.Bytes)
 		}
 		e.Type, e.Row = afterType, after
+		e.lacksOldRow = e.Op == Update && lacksOldRow(t, v)
 	case Delete:
 		if beforeType, before := field(t, v, "before"); !before.Null {
 			e.Type, e.Row = beforeType, before
@@ -72,6 +76,14 @@ func Unwrap(t *typed.Type, v typed.Value) (Event, error) {
 		return Event{}, fmt.Errorf("the change event has the unknown operation %.20q", op.Bytes)
 	}
 	return e, nil
+}
+
+// lacksOldRow takes an event that names no connector for one of PostgreSQL.
+func lacksOldRow(t *typed.Type, v typed.Value) bool {
+	_, before := field(t, v, "before")
+	t, v = field(t, v, "source")
+	_, connector := field(t, v, "connector")
+	return before.Null && (connector.Null || string(connector.Bytes) == "postgresql")
 }
 
 // field returns nil and null unless v is a struct with that field.

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/flotilla-log/flotilla/broker/internal/tables/connectjson"
+	"github.com/flotilla-log/flotilla/proto/schema"
 )
 
 // unwrap reads an event of a table with the column id, and the column c, whose schema has the given attributes.
@@ -16,7 +17,8 @@ func unwrap(t *testing.T, column, payload string) (Event, error) {
 	row := `"type":"struct","fields":[{"field":"id","type":"int32"},{"field":"c",` + column + `}]`
 	m, err := new(connectjson.Reader).Read([]byte(`{"schema":{"type":"struct","fields":[{"field":"before",` + row +
 		`},{"field":"after",` + row + `},{"field":"op","type":"string"},` +
-		`{"field":"source","type":"struct","fields":[{"field":"ts_ms","type":"int64"}]}]},"payload":` + payload + `}`))
+		`{"field":"source","type":"struct","fields":[{"field":"ts_ms","type":"int64"},` +
+		`{"field":"connector","type":"string"}]}]},"payload":` + payload + `}`))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,6 +96,57 @@ func TestUnavailableValues(t *testing.T) {
 		reported := err != nil && strings.Contains(err.Error(), "value of c,")
 		if reported != c.unavailable || e.Row.Items[1].Null != c.unavailable || e.Row.Items[0].Int != 1 {
 			t.Errorf("%+v: got %+v, %v", c, e.Row, err)
+		}
+	}
+}
+
+func TestNullsThatMayBeLargeValues(t *testing.T) {
+	const (
+		array    = `"type":"array","items":{"type":"double"}`
+		geometry = `"type":"struct","name":"io.debezium.data.geometry.Geometry","fields":[{"field":"wkb","type":"bytes"}]`
+		update   = `"op":"u","source":{"connector":"postgresql"}`
+	)
+	for _, c := range []struct {
+		event, column, value string
+		doubtful             bool
+	}{
+		{update, array, "null", true},
+		{update, geometry, "null", true},
+		{update, array, "[]", false},
+		{update, text, "null", false},
+		{update + `,"before":{"id":1}`, array, "null", false},
+		{`"op":"c"`, array, "null", false},
+		{`"op":"u","source":{"connector":"spanner"}`, array, "null", false},
+	} {
+		e, err := unwrap(t, c.column, `{`+c.event+`,"after":{"id":1,"c":`+c.value+`}}`)
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = e.ClearUnavailable()
+		if (err != nil) != c.doubtful || err != nil && !strings.Contains(err.Error(), "the null in c may") {
+			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+}
+
+func TestPlaceholdersInJSONText(t *testing.T) {
+	s, err := schema.Parse(schema.JSON, `{"properties":{"any":{},"after":{"properties":{"c":{"type":"string"}}}}}`, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d, err := s.AnnotatedDecoder(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for row, found := range map[string]bool{`{"any":%q}`: true, `{"any":[%q]}`: true, `{"undeclared":%q}`: true,
+		`{"after":{"c":%q}}`: false, `{"before":{"c":%q}}`: false} {
+		v, err := d.Decode(fmt.Appendf(nil, row, placeholder))
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = ClearPlaceholders(d.Type(), v)
+		if (err != nil) != found {
+			t.Errorf("%s: got %v", row, err)
 		}
 	}
 }

@@ -2,8 +2,10 @@ package debezium
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/proto/schema/typed"
@@ -20,23 +22,63 @@ const (
 	placeholderHex    = "5f5f646562657a69756d5f756e617661696c61626c655f76616c7565"
 )
 
-// ClearUnavailable sets the fields of the row that have Debezium's placeholder to null. The error names those fields.
+const remedy = "in PostgreSQL, set the table's REPLICA IDENTITY to FULL"
+
+// ClearUnavailable is ClearPlaceholders for an event. Its error also names the nulls that may stand for large values.
 func (e *Event) ClearUnavailable() error {
 	if e.Type == nil || e.Op == Read { // A snapshot reads every value.
 		return nil
 	}
+	var doubtful []string
+	for i := 0; e.lacksOldRow && i < len(e.Type.Fields); i++ {
+		if f := e.Type.Fields[i]; mayBeOmitted(f.Type, &e.Row.Items[i]) {
+			doubtful = append(doubtful, f.Name)
+		}
+	}
+	err := ClearPlaceholders(e.Type, e.Row)
+	if doubtful == nil {
+		return err
+	}
+	doubt := fmt.Sprintf("the null in %.150s may stand for a large value that the database did not send",
+		strings.Join(doubtful, ", "))
+	if err != nil {
+		return fmt.Errorf("%s, and %w", doubt, err)
+	}
+	return fmt.Errorf("%s: %s", doubt, remedy)
+}
+
+// withoutPlaceholder has the ends of the names of the types that can be large, and are neither arrays nor text.
+var withoutPlaceholder = []string{".Geometry", ".Geography", ".SparseDoubleVector", ".Bits"}
+
+// mayBeOmitted reports whether v is what Debezium sends if its placeholder does not fit the column's type. That is so
+// for most arrays. A schema does not tell them from the others: text[] has a placeholder, and inet[] has none.
+func mayBeOmitted(t *typed.Type, v *typed.Value) bool {
+	switch {
+	case t.Source == nil:
+		return false
+	case t.Kind == typed.List:
+		return v.Null || len(v.Items) == 0 && t.Source.Number != 0 // A repeated field of Protobuf cannot be null.
+	}
+	return v.Null && slices.ContainsFunc(withoutPlaceholder, func(name string) bool {
+		return strings.HasSuffix(t.Source.Logical, name)
+	})
+}
+
+// ClearPlaceholders sets the fields of a row that have Debezium's placeholder to null. The error names those fields.
+// It leaves nested structs alone, so a whole event stays as it was sent. The row must not be null.
+func ClearPlaceholders(t *typed.Type, row typed.Value) error {
 	var names []string
-	for i, f := range e.Type.Fields {
-		if isPlaceholder(f.Type, &e.Row.Items[i]) {
-			e.Row.Items[i] = typed.Value{Null: true}
+	for i := range t.Fields {
+		if f := &t.Fields[i]; isPlaceholder(f.Type, &row.Items[i]) {
+			row.Items[i] = typed.Value{Null: true}
 			names = append(names, f.Name)
 		}
 	}
 	if names == nil {
 		return nil
 	}
-	return fmt.Errorf("the database did not send the unchanged value of %.300s, so the row has null there: "+
-		"in PostgreSQL, set the table's REPLICA IDENTITY to FULL", strings.Join(names, ", "))
+	return fmt.Errorf("the database did not send the unchanged value of %.150s, so the row has null there: %s",
+		strings.Join(names, ", "), remedy)
 }
 
 func isPlaceholder(t *typed.Type, v *typed.Value) bool {
@@ -45,16 +87,60 @@ func isPlaceholder(t *typed.Type, v *typed.Value) bool {
 	}
 	switch t.Kind {
 	case typed.String, typed.Binary:
-		switch string(v.Bytes) {
-		case placeholder, placeholderHstore, placeholderUUID, placeholderBase64, placeholderHex:
-			return true
-		}
+		return isPlaceholderText(v.Bytes) || t.Source != nil && isPlaceholderJSON(t.Source.Form, v.Bytes)
 	case typed.Map:
 		return len(v.Items) == 2 && isPlaceholder(t.Key, &v.Items[0])
 	case typed.List:
-		return len(v.Items) == 1 && isPlaceholder(t.Element, &v.Items[0]) || spellsPlaceholder(v.Items)
-	case typed.Struct: // Some converters write a map as a list of structs, each of which begins with a key.
-		return len(t.Fields) > 0 && isPlaceholder(t.Fields[0].Type, &v.Items[0])
+		return len(v.Items) == 1 && isPlaceholderElement(t.Element, &v.Items[0]) || spellsPlaceholder(v.Items)
+	}
+	return false
+}
+
+func isPlaceholderText(text []byte) bool {
+	switch string(text) {
+	case placeholder, placeholderHstore, placeholderUUID, placeholderBase64, placeholderHex:
+		return true
+	}
+	return false
+}
+
+func isPlaceholderElement(t *typed.Type, v *typed.Value) bool {
+	// Some converters write a map as a list of structs, each of which begins with a key.
+	if t.Kind == typed.Struct && !v.Null {
+		return isPlaceholder(t.Fields[0].Type, &v.Items[0])
+	}
+	return isPlaceholder(t, v)
+}
+
+// placeholderInJSON has the placeholder as JsonConverter writes it for each type.
+var placeholderInJSON = func() (texts []string) {
+	for _, text := range []string{placeholder, placeholderHstore, placeholderUUID, placeholderBase64} {
+		texts = append(texts, strconv.Quote(text), "["+strconv.Quote(text)+"]")
+	}
+	return append(texts, placeholderHstore, strings.ReplaceAll(fmt.Sprint([]byte(placeholder)), " ", ","))
+}()
+
+// isPlaceholderJSON serves the properties to which a JSON Schema gives no single type, or which it does not declare.
+func isPlaceholderJSON(form typed.Form, text []byte) bool {
+	switch form {
+	case typed.JSONText:
+		return slices.ContainsFunc(placeholderInJSON, func(p string) bool { return p == string(text) })
+	case typed.Undeclared:
+		return hasPlaceholderMember(text)
+	}
+	return false
+}
+
+func hasPlaceholderMember(object []byte) bool {
+	if !slices.ContainsFunc(placeholderInJSON, func(p string) bool { return bytes.Contains(object, []byte(p)) }) {
+		return false
+	}
+	var members map[string]json.RawMessage
+	_ = json.Unmarshal(object, &members) // A decoder has written the text.
+	for _, text := range members {
+		if isPlaceholderJSON(typed.JSONText, text) {
+			return true
+		}
 	}
 	return false
 }
