@@ -24,12 +24,21 @@ type Source struct {
 	// Message and Number identify the Protobuf field that has this type.
 	Message string
 	Number  int
+	// Reused reports whether two names that a Protobuf number has had belong to different fields. Decoders leave it nil.
+	// A caller that knows the other versions of the schema may set it in the type of a row.
+	Reused func(field FieldNumber, a, b string) (bool, error)
 
 	// Text, unless it is nil, returns a nested value as JSON text.
 	Text func(Value) (Value, error)
 	// Expand, unless it is nil, returns the nested type of a recursive part that is JSONText, and a function that converts
 	// the values. The type is nil if there is none within the limits.
 	Expand func() (*Type, func(Value) (Value, error))
+}
+
+// FieldNumber is a number in the Protobuf message with a full name.
+type FieldNumber struct {
+	Message string
+	Number  int
 }
 
 // Form tells apart the parts of a schema that have the same Kind.

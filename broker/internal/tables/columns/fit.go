@@ -1,6 +1,7 @@
 package columns
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -42,15 +43,22 @@ type Fitted struct {
 	fitter  *fitter
 }
 
-// Fit fits the type of a payload to the row of a table. It wraps ErrIncompatible.
-func Fit(s *iceberg.Schema, t *typed.Type) (*Fitted, error) {
-	f := &fitter{}
+// Fit fits the type of a payload to the row of a table. It wraps ErrIncompatible, or returns an error of
+// typed.Source.Reused.
+func Fit(s *iceberg.Schema, t *typed.Type) (*Fitted, error) { return fitRow(s, t, false) }
+
+// FitStrictly is Fit for a table that has never held logical types as they are encoded. A date does not fit a column of
+// integers there, because the column's other values mean something else.
+func FitStrictly(s *iceberg.Schema, t *typed.Type) (*Fitted, error) { return fitRow(s, t, true) }
+
+func fitRow(s *iceberg.Schema, t *typed.Type, strict bool) (*Fitted, error) {
+	f := &fitter{strict: strict, reused: sourceOf(t).Reused}
 	return f.result(f.row(place{typ: &iceberg.StructType{FieldList: s.Fields()}}, t))
 }
 
 // FitColumn fits the fields of a struct to one column, whose Type is nil if it is new. It wraps ErrIncompatible.
 func FitColumn(column iceberg.NestedField, t *typed.Type) (*Fitted, error) {
-	f := &fitter{}
+	f := &fitter{reused: sourceOf(t).Reused}
 	return f.result(f.row(place{}.field(column), t))
 }
 
@@ -59,6 +67,18 @@ func FitColumn(column iceberg.NestedField, t *typed.Type) (*Fitted, error) {
 func (f *Fitted) Convert(v typed.Value) (typed.Value, error) {
 	f.fitter.reset()
 	return f.convert.apply(v)
+}
+
+// ErrIncomplete means that a row has all of its values, but lacks one in an earlier column of its field.
+var ErrIncomplete = errors.New("the value is in another column")
+
+// Incomplete wraps ErrIncomplete if that applies to the result of Convert. It must be called before Release.
+func (f *Fitted) Incomplete() error {
+	if f.fitter.unfilled == nil {
+		return nil
+	}
+	return fmt.Errorf("the column %.100q cannot hold the new type of its field, so it is null: %w",
+		strings.Join(f.fitter.unfilled, "."), ErrIncomplete)
 }
 
 // Release frees the memory of Convert's result.
@@ -157,6 +177,11 @@ func (p place) cannotHold(format string, args ...any) error {
 
 // fitter has the error of fitting a type, and the buffer for its converted values.
 type fitter struct {
+	strict bool
+	reused func(typed.FieldNumber, string, string) (bool, error)
+	// unfilled is the path of an earlier column that could not hold a value of the current row.
+	unfilled []string
+
 	err        error
 	buffer     []typed.Value
 	valuesLeft int
@@ -172,6 +197,7 @@ func (f *fitter) result(r form) (*Fitted, error) {
 
 func (f *fitter) reset() {
 	clear(f.buffer)
+	f.unfilled = nil
 	f.buffer, f.valuesLeft, f.bytesLeft = f.buffer[:0], MaxRowValues, maxAddedBytes
 }
 
@@ -269,7 +295,7 @@ func (f *fitter) fit(at place, t *typed.Type) form {
 	if isBranchOf(at, t) {
 		return f.asBranch(at, t)
 	}
-	if r, ok := fitLogical(at, t); ok {
+	if r, ok := f.fitLogical(at, t); ok {
 		if r.typ.Kind == typed.String {
 			return form{typ: r.typ, convert: f.added}.after(r.convert)
 		}

@@ -20,8 +20,10 @@ type member struct {
 	from int
 	// inline is set if the form is a struct whose fields become those of the fitted one.
 	inline bool
-	// extra is set if another member has the value too. A value that does not fit is then null, and no error.
+	// extra is set if another member has the value too. A value that does not fit is then null.
 	extra bool
+	// earlier is the path of an extra member's column, if that null makes the row incomplete.
+	earlier []string
 }
 
 func (f *fitter) record(at place, t *typed.Type) form {
@@ -69,9 +71,8 @@ func (f *fitter) members(at place, t *typed.Type, aliases func(*typed.Source) []
 			continue
 		}
 		from := heirs[index][0]
-		r := f.fit(at.field(column), t.Fields[from].Type)
-		if len(heirs[index]) == 1 && at.field(column).accepts(r.typ) {
-			members = append(members, member{form: r, name: name, from: from, extra: true})
+		if len(heirs[index]) == 1 && sourceOf(t.Fields[from].Type).Form != typed.AlwaysNull {
+			members = append(members, f.copyTo(at.field(column), name, t, from))
 		}
 	}
 	from := slices.IndexFunc(t.Fields, func(f typed.Field) bool { return sourceOf(f.Type).Form == typed.Undeclared })
@@ -82,6 +83,37 @@ func (f *fitter) members(at place, t *typed.Type, aliases func(*typed.Source) []
 		members = append(members, member{form: r, from: from, inline: true, extra: true})
 	}
 	return members
+}
+
+// copyTo returns the member that continues an earlier column of a field of t.
+func (f *fitter) copyTo(at place, name string, t *typed.Type, from int) member {
+	field := t.Fields[from].Type
+	m := member{form: f.fit(at, field), name: name, from: from, extra: true, earlier: at.path}
+	if sourceOf(t).Form == typed.Union && slices.Contains(promotable, name) {
+		m.earlier = nil // In a union, the branch int is rightly null for a value of the branch double.
+	}
+	if !at.accepts(m.typ) {
+		m.inline = true
+		m.form = form{typ: &typed.Type{Kind: typed.Struct}, convert: func(v typed.Value) (typed.Value, error) {
+			return v, ErrIncomplete
+		}}
+	}
+	return m
+}
+
+// promotable has the types that Avro promotes to each other.
+var promotable = []string{"int", "long", "float", "double", "string", "bytes"}
+
+// isReused reports whether a Protobuf field has only taken the number of the removed field of a column.
+func (f *fitter) isReused(s *siblings, index int, field typed.Field) bool {
+	name, named := s.fieldOf(index)
+	if f.reused == nil || f.err != nil || !named {
+		return false
+	}
+	source := field.Type.Source
+	reused, err := f.reused(typed.FieldNumber{Message: source.Message, Number: source.Number}, name, field.Name)
+	f.err = err
+	return reused
 }
 
 // heirs returns the fields that each column stands for by an alias or a Protobuf number. owners has the field that each
@@ -105,8 +137,12 @@ func (f *fitter) heirs(at place, s *siblings, t *typed.Type, owners map[int]int,
 		if !ok {
 			continue
 		}
+		owner, owned := owners[index]
+		if !owned && f.isReused(s, index, t.Fields[i]) {
+			continue
+		}
 		heirs[index] = []int{i}
-		if owner, owned := owners[index]; owned {
+		if owned {
 			f.checkNumber(at.field(column), t.Fields[owner])
 		} else if own, ok := s.find(t.Fields[i].Name); ok {
 			f.checkNumber(at.field(s.fields[own]), t.Fields[i])
@@ -156,6 +192,9 @@ func (f *fitter) fill(m *member, to, fields []typed.Value) error {
 	}
 	switch {
 	case err != nil && m.extra:
+		if m.earlier != nil {
+			f.unfilled = m.earlier
+		}
 		return f.exceeded()
 	case err != nil || v.Null:
 		return err

@@ -185,8 +185,9 @@ func (f *fitter) undeclared(at place, s *siblings, unused []int) (form, bool) {
 func (f *fitter) properties(at place, s *siblings, indexes []int, extra bool) (members []member) {
 	for _, index := range indexes {
 		name, named := s.fieldOf(index)
-		if r, ok := f.parser(at.field(s.fields[index])); ok && named {
-			members = append(members, member{form: r, name: name, from: len(members), extra: extra})
+		column := at.field(s.fields[index])
+		if r, ok := f.parser(column); ok && named {
+			members = append(members, member{form: r, name: name, from: len(members), extra: extra, earlier: column.path})
 		}
 	}
 	return members

@@ -56,7 +56,8 @@ func isBranchOf(at place, t *typed.Type) bool {
 }
 
 func (f *fitter) asBranch(at place, t *typed.Type) form {
-	union := &typed.Type{Kind: typed.Struct, Fields: []typed.Field{{Name: t.Source.Branch[0], Type: t}}}
+	union := &typed.Type{Kind: typed.Struct, Fields: []typed.Field{{Name: t.Source.Branch[0], Type: t}},
+		Source: &typed.Source{Form: typed.Union}}
 	return f.join(f.members(at, union, branchNames)).after(f.wrap)
 }
 

@@ -9,7 +9,7 @@ import (
 
 // fitLogical gives a type the column of its meaning. It returns false if the type has no known meaning, or if the table
 // already holds its values as they are encoded.
-func fitLogical(at place, t *typed.Type) (form, bool) {
+func (f *fitter) fitLogical(at place, t *typed.Type) (form, bool) {
 	if t.Kind == typed.Decimal {
 		return fitDecimal(at, t)
 	}
@@ -20,6 +20,8 @@ func fitLogical(at place, t *typed.Type) (form, bool) {
 	switch {
 	case !ok || at.typ == nil || r.typ.Kind == t.Kind:
 		return r, ok
+	case f.strict && (isInteger(t.Kind) || t.Kind == typed.Binary):
+		return r, true
 	case r.typ.Kind == typed.Time && at.kind() == typed.Long:
 		return r, t.Kind != typed.Long || at.says(microsComment)
 	case r.typ.Kind == typed.Binary && at.kind() == typed.Binary:

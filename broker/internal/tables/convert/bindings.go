@@ -5,6 +5,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/tables/columns"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/datafile"
+	"github.com/flotilla-log/flotilla/broker/internal/tables/settings"
 	"github.com/flotilla-log/flotilla/proto/schema/typed"
 )
 
@@ -73,9 +74,13 @@ func (c *call) bind(p *cursor, to target) (*datafile.Binding, error) {
 
 // newBinding also notes a type for which the table must evolve.
 func (c *call) newBinding(to target) (b binding) {
-	if to.isOwn {
+	switch {
+	case to.isOwn:
 		b.Binding, b.err = c.writer.BindOwn(to.own, to.t)
-	} else {
+	case c.req.Upsert && c.req.Mode == settings.Schema:
+		// No upsert table is older than the logical types. In the mode latest, a user may add them to a subject later.
+		b.Binding, b.err = c.writer.BindStrictly(to.t)
+	default:
 		b.Binding, b.err = c.writer.Bind(to.t)
 	}
 	if evolve, ok := errors.AsType[*datafile.EvolveError](b.err); ok {

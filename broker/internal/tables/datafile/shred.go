@@ -103,7 +103,7 @@ func (s *shredder) shred(row *Row) error {
 			}
 		}
 	default:
-		if err := s.addPayload(row.Binding, row.Value); err != nil {
+		if err := s.addPayload(row.Binding, row.Value, row.Partial); err != nil {
 			return err
 		}
 	}
@@ -116,9 +116,12 @@ func (s *shredder) shred(row *Row) error {
 	return nil
 }
 
-func (s *shredder) addPayload(b *Binding, payload typed.Value) error {
+func (s *shredder) addPayload(b *Binding, payload typed.Value, partial bool) error {
 	defer b.fitted.Release()
 	v, err := b.fitted.Convert(payload)
+	if err == nil && !partial {
+		err = b.fitted.Incomplete()
+	}
 	switch {
 	case err != nil:
 	case b.wrapped:

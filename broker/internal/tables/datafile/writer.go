@@ -118,8 +118,14 @@ type Binding struct {
 }
 
 // Bind returns an EvolveError, or wraps columns.ErrIncompatible. The caller caches the result.
-func (w *Writer) Bind(t *typed.Type) (*Binding, error) {
-	fitted, err := columns.Fit(w.cfg.Schema, t)
+func (w *Writer) Bind(t *typed.Type) (*Binding, error) { return w.bind(t, columns.Fit) }
+
+// BindStrictly is Bind with columns.FitStrictly.
+func (w *Writer) BindStrictly(t *typed.Type) (*Binding, error) { return w.bind(t, columns.FitStrictly) }
+
+func (w *Writer) bind(t *typed.Type, fit func(*iceberg.Schema, *typed.Type) (*columns.Fitted, error),
+) (*Binding, error) {
+	fitted, err := fit(w.cfg.Schema, t)
 	if err != nil {
 		return nil, err
 	}
@@ -165,9 +171,7 @@ func (w *Writer) write(ctx context.Context, row *Row) error {
 	key, err := w.prepareKeyed(row)
 	if err != nil {
 		w.rejected++
-		w.reason = err.Error()
-		row.Error, row.Partial = w.reason, false
-		key, err = w.prepareKeyed(row)
+		key, err = w.reject(row, err)
 	}
 	if err != nil {
 		return err
@@ -193,6 +197,17 @@ func (w *Writer) write(ctx context.Context, row *Row) error {
 		}
 	}
 	return nil
+}
+
+// reject is prepareKeyed for an error row. A row that is only incomplete keeps its values if nothing else is wrong.
+func (w *Writer) reject(row *Row, reason error) ([]byte, error) {
+	w.reason = reason.Error()
+	row.Error, row.Partial = w.reason, errors.Is(reason, columns.ErrIncomplete)
+	key, err := w.prepareKeyed(row)
+	if err != nil && row.Partial {
+		return w.reject(row, err)
+	}
+	return key, err
 }
 
 // prepare shreds a row, and returns the key of its partition.

@@ -96,3 +96,27 @@ func TestCopiesInEarlierColumnsAreLimited(t *testing.T) {
 		t.Errorf("got the error %q", r.err)
 	}
 }
+
+func TestAnEarlierColumnIsNeverNullSilently(t *testing.T) {
+	renamed := func(typ string) source {
+		return source{schema.Avro, `{"type":"record","name":"R","fields":[{"name":"d","aliases":["c"],"type":` + typ + `}]}`}
+	}
+	const reason = `the column "c" cannot hold the new type of its field, so it is null: the value is in another column`
+	for _, c := range []struct {
+		first, second source
+		value, want   string
+	}{
+		{inAvro(`"int"`), renamed(`"double"`), `{"d":2}`, "c=2 d=2"},
+		{inAvro(`"int"`), renamed(`"double"`), `{"d":2.5}`, reason + "d=2.5"},
+		{inAvro(`"int"`), renamed(`["null","string"]`), `{"d":"x"}`, reason + "d=x"},
+		{inAvro(`"int"`), renamed(`["null","string"]`), `{"d":null}`, ""},
+		{inAvro(`"int"`), renamed(`{"type":"int","logicalType":"date"}`), `{"d":3000000}`, "!outside the years"},
+		{inProtobuf("int32 c = 1;"), inProtobuf("string d = 1;"), `{"d":"x"}`, reason + "d=x"},
+		{inJSON(`{"type":"integer"}`), source{schema.JSON, `{"properties":{"d":{}}}`}, `{"c":"x"}`,
+			reason + `_other={"c":"x"}`},
+	} {
+		tb := newTable(t)
+		tb.write(c.first.parse(t), true)
+		tb.expect(c.second, true, c.value, c.want)
+	}
+}

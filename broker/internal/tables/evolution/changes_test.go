@@ -91,6 +91,13 @@ func (n *node) hasRecord() bool {
 func (g *generator) addField(r *recordModel) {
 	f := &field{ID: g.next(), Name: g.newName(r), Type: g.newType()}
 	f.Number, f.Optional = r.Used, f.Type.hasRecord() || g.IntN(2) == 0
+	if g.Format == schema.Protobuf && len(r.Removed) > 0 {
+		removed := r.Removed[0]
+		f.Number, r.Removed = removed.Number, r.Removed[1:]
+		if f.ID%2 == 0 {
+			f.Type = removed.Type
+		}
+	}
 	r.Fields = slices.Insert(r.Fields, g.IntN(len(r.Fields)+1), f)
 }
 

@@ -40,6 +40,8 @@ type table struct {
 	written []format.DataFile
 	// plainJSON makes the values those of JsonConverter in the mode latest.
 	plainJSON bool
+	// versions are those of the subject.
+	versions []*schema.Schema
 }
 
 func newTable(t testing.TB) *table {
@@ -99,6 +101,9 @@ func (tb *table) write(s *schema.Schema, annotated bool, values ...string) []row
 	}
 	d, err := build(nil)
 	check(tb.t, err)
+	if annotated {
+		d.Type().Source.Reused = tb.reusedNumbers(s)
+	}
 	w, binding, refusal := tb.bind(d.Type())
 	for _, text := range values {
 		payload := []byte(text)
@@ -117,6 +122,14 @@ func (tb *table) write(s *schema.Schema, annotated bool, values ...string) []row
 	check(tb.t, err)
 	tb.written = append(tb.written, files...)
 	return tb.read(files)
+}
+
+func (tb *table) reusedNumbers(s *schema.Schema) func(typed.FieldNumber, string, string) (bool, error) {
+	history := columns.NewNumberHistory(s.FieldNames())
+	for _, version := range tb.versions {
+		history.Add(version.FieldNames())
+	}
+	return func(field typed.FieldNumber, a, b string) (bool, error) { return history.Reused(field, a, b), nil }
 }
 
 // row is what a file has for one record.

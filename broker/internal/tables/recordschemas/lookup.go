@@ -115,6 +115,9 @@ func (r *Resolver) fetch(ctx context.Context, of ref) (*loaded, error) {
 		return nil, err
 	}
 	s.parsed, s.pulsar = parsed, newPulsarVersion(&version, parsed, s.annotated)
+	if s.annotated && parsed != nil && parsed.Type() == schema.Protobuf {
+		s.reused = r.reusedNumbers(ctx, s, req)
+	}
 	return s, nil
 }
 

@@ -5,6 +5,7 @@
 //	keys.go        how a key names its schema
 //	keyencoding.go which schemas encode keys alike
 //	keyname.go     the name of a key's record
+//	numbers.go     which Protobuf numbers a subject has given to new fields
 //	plainjson.go   which program has written the JSON of the mode latest
 //	pulsar.go      the schemas of Pulsar's producers
 //	primitives.go  Pulsar's primitive types
@@ -73,6 +74,7 @@ type Resolver struct {
 	loaded      map[ref]*loaded
 	loadedBytes int
 	current     current
+	numbers     numberHistory
 	keys        keySubject
 	// embeddedKeys and embeddedValues have the schemas that records contain.
 	embeddedKeys, embeddedValues connectjson.Reader
@@ -257,6 +259,8 @@ type loaded struct {
 	annotated bool
 	// latest is set in that mode, and debezium is Config.Debezium.
 	latest, debezium bool
+	// reused is nil unless the decoders are annotated ones of Protobuf.
+	reused func(typed.FieldNumber, string, string) (bool, error)
 	// pulsar is nil unless Pulsar's front end has registered the schema.
 	pulsar *pulsarVersion
 }
@@ -291,6 +295,7 @@ func (s *loaded) decoderFor(u use, indexes []int) (decoderFor, error) {
 	if err != nil {
 		return decoderFor{}, undecodable{fmt.Errorf("%s: %w", s.ref, err)}
 	}
+	s.noteNumbers(decoder.Type())
 	d := decoderFor{use: u, indexes: indexes, decoder: decoder}
 	if u.key {
 		d.encoding = keyEncoding(s.parsed, indexes)

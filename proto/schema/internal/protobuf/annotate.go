@@ -108,3 +108,16 @@ func (d *valueDecoder) expand(p *planner, c *column) (*typed.Type, converter) {
 func (d *valueDecoder) rereader(c *column) converter {
 	return func(v typed.Value) (typed.Value, error) { return d.value(c, 0, d.inputs[v.Int]) }
 }
+
+// FieldNames returns the names of all fields, by message and number.
+func (s *Schema) FieldNames() map[string]map[int]string {
+	messages := make(map[string]map[int]string, len(s.layouts))
+	for message, l := range s.layouts {
+		names := make(map[int]string, len(l.fields))
+		for number, f := range l.fields {
+			names[int(number)] = f.name
+		}
+		messages[string(message)] = names
+	}
+	return messages
+}
