@@ -112,6 +112,9 @@ func (ts *Topics) planNew(ctx context.Context, req api.CreateTopicRequest) (*met
 	if err := ts.checkNewTopic(&req); err != nil {
 		return nil, err
 	}
+	if err := checkTable(&metadata.Topic{}, &metadata.Topic{Name: req.Name, Settings: req.Settings}); err != nil {
+		return nil, err
+	}
 	cmd, err := ts.planTopic(req, metadata.KindData, false)
 	return cmd, ts.route.Error(err, nil)
 }
@@ -303,6 +306,9 @@ func (ts *Topics) AlterTopic(ctx context.Context, req api.AlterTopicRequest) (ap
 			return nil, err
 		}
 		cmd, err := ts.planSettings(t, req)
+		if err == nil {
+			err = checkTable(t, altered(t, cmd))
+		}
 		if err == nil {
 			err = ts.checkCompaction(ctx, t, cmd)
 		}

@@ -141,12 +141,16 @@ func TestDebeziumWithoutUpsertsKeepsEachChange(t *testing.T) {
 	c.awaitColumns("t", paths, append(want, "- - 2 - wrapped")...)
 }
 
-func TestDebeziumWaitsInRawModeAndReadsPlainJSON(t *testing.T) {
+func TestDebeziumRefusesRawModeAndReadsPlainJSON(t *testing.T) {
 	t.Parallel()
-	c := startConnector(t, converters["JSON Schema"], settings.Raw, true)
+	c := startConnector(t, converters["JSON Schema"], settings.Off, true)
 	c.send(pair(`{"id":1}`, eventText("c", 1, "a")), pair(`{"id":2}`, eventText("c", 2, "b")),
 		pair(`{"id":1}`, eventText("d", 1, "a")))
-	c.awaitState("t", tables.Retrying, "set iceberg.mode to schema or latest")
+	const reason = "set iceberg.mode to schema or latest"
+	raw := settingsMap(tableSettings(settings.Raw, settings.EnvelopeKey, "debezium"))
+	c.refused(errorOf(c.admin.AlterTopic(t.Context(), "t", raw, nil)), client.CodeInvalidConfig, reason)
+	c.refused(errorOf(c.admin.CreateTopic(t.Context(), client.TopicSpec{Name: "u", Settings: raw})),
+		client.CodeInvalidConfig, reason)
 	c.register("t-key", client.Schema{Type: "JSON", Text: c.key})
 	c.register("t-value", client.Schema{Type: "JSON", Text: c.value})
 	c.set("t", settings.ModeKey, string(settings.Latest))

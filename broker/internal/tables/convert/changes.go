@@ -18,11 +18,8 @@ const (
 	removesAll
 )
 
-var (
-	errRawEnvelope = errors.New("iceberg.envelope=debezium needs decoded values: set iceberg.mode to schema or latest")
-	errKeyless     = errors.New("the change event has no key, which iceberg.upsert needs: give the database's table " +
-		"a primary key, or set message.key.columns in the connector")
-)
+var errKeyless = errors.New("the change event has no key, which iceberg.upsert needs: give the database's table " +
+	"a primary key, or set message.key.columns in the connector")
 
 // tombstone returns the effect of a null value.
 func (c *call) tombstone() effect {

@@ -91,7 +91,7 @@ func (r *Request) validate() error {
 	case r.Mode != settings.Raw && r.Mode != settings.Schema && r.Mode != settings.Latest:
 		return fmt.Errorf("this broker does not know the mode %q", r.Mode)
 	case r.Debezium && r.Mode == settings.Raw:
-		return errRawEnvelope
+		return settings.ErrRawEnvelope
 	}
 	return nil
 }

@@ -2,7 +2,13 @@
 // imports no table format.
 package settings
 
-import "time"
+import (
+	"errors"
+	"time"
+)
+
+// ErrRawEnvelope is the error for Table.Debezium in the mode Raw.
+var ErrRawEnvelope = errors.New("iceberg.envelope=debezium needs decoded values: set iceberg.mode to schema or latest")
 
 // The keys of the settings.
 const (
