@@ -83,11 +83,15 @@ func fromTwosComplement(b []byte) *big.Int {
 	return n
 }
 
-// parseBase64OrNumber prefers base64, which is the only string that Kafka Connect writes for its type Decimal.
+// parseBase64OrNumber takes a text with both forms, such as 1234, for malformed.
 func parseBase64OrNumber(text []byte, scale int64) number {
+	n := parseNumber(string(text))
 	b, err := base64.StdEncoding.AppendDecode(nil, text)
-	if err != nil || len(b) == 0 {
-		return parseNumber(string(text))
+	switch {
+	case err != nil || len(b) == 0:
+		return n
+	case n.unscaled != nil:
+		return number{}
 	}
 	return number{fromTwosComplement(b), scale}
 }

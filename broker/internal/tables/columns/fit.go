@@ -45,14 +45,8 @@ type Fitted struct {
 
 // Fit fits the type of a payload to the row of a table. It wraps ErrIncompatible, or returns an error of
 // typed.Source.Reused.
-func Fit(s *iceberg.Schema, t *typed.Type) (*Fitted, error) { return fitRow(s, t, false) }
-
-// FitStrictly is Fit for a table that has never held logical types as they are encoded. A date does not fit a column of
-// integers there, because the column's other values mean something else.
-func FitStrictly(s *iceberg.Schema, t *typed.Type) (*Fitted, error) { return fitRow(s, t, true) }
-
-func fitRow(s *iceberg.Schema, t *typed.Type, strict bool) (*Fitted, error) {
-	f := &fitter{strict: strict, reused: sourceOf(t).Reused}
+func Fit(s *iceberg.Schema, t *typed.Type) (*Fitted, error) {
+	f := &fitter{strict: KeyID(s) != 0, reused: sourceOf(t).Reused}
 	return f.result(f.row(place{typ: &iceberg.StructType{FieldList: s.Fields()}}, t))
 }
 
@@ -177,6 +171,8 @@ func (p place) cannotHold(format string, args ...any) error {
 
 // fitter has the error of fitting a type, and the buffer for its converted values.
 type fitter struct {
+	// strict is set for a table that has never held logical types as they are encoded. A date does not fit a column of
+	// integers there, because the column's other values mean something else.
 	strict bool
 	reused func(typed.FieldNumber, string, string) (bool, error)
 	// unfilled is the path of an earlier column that could not hold a value of the current row.

@@ -42,7 +42,7 @@ func attributesOf(object []byte) attributes {
 	for members, _ := partsOf(object, '{'); len(members) > 0; {
 		name, value := members.member()
 		switch string(name) {
-		case "type", "name", "field", "fields", "items", "keys", "values", "parameters",
+		case "type", "name", "field", "fields", "items", "keys", "values", "parameters", "length",
 			typed.ScaleParameter, typed.PrecisionParameter:
 			a[string(name)] = value
 		}
@@ -70,6 +70,9 @@ func (a attributes) source() *typed.Source {
 		given := attributesOf(a["parameters"])
 		s.Parameters = map[string]string{typed.ScaleParameter: given.word(typed.ScaleParameter),
 			typed.PrecisionParameter: given.word(typed.PrecisionParameter)}
+	}
+	if s.Logical == "io.debezium.data.Bits" {
+		s.Parameters = map[string]string{"length": attributesOf(a["parameters"]).word("length")}
 	}
 	return s
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/internal/tables/columns"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/datafile"
-	"github.com/flotilla-log/flotilla/broker/internal/tables/settings"
 	"github.com/flotilla-log/flotilla/proto/schema/typed"
 )
 
@@ -74,13 +73,13 @@ func (c *call) bind(p *cursor, to target) (*datafile.Binding, error) {
 
 // newBinding also notes a type for which the table must evolve.
 func (c *call) newBinding(to target) (b binding) {
-	switch {
-	case to.isOwn:
+	if s := to.t.Source; s != nil && s.Reused != nil { // It may ask the registry.
+		c.worker.beginWait()
+		defer c.worker.endWait()
+	}
+	if to.isOwn {
 		b.Binding, b.err = c.writer.BindOwn(to.own, to.t)
-	case c.req.Upsert && c.req.Mode == settings.Schema:
-		// No upsert table is older than the logical types. In the mode latest, a user may add them to a subject later.
-		b.Binding, b.err = c.writer.BindStrictly(to.t)
-	default:
+	} else {
 		b.Binding, b.err = c.writer.Bind(to.t)
 	}
 	if evolve, ok := errors.AsType[*datafile.EvolveError](b.err); ok {

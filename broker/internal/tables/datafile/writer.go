@@ -118,14 +118,8 @@ type Binding struct {
 }
 
 // Bind returns an EvolveError, or wraps columns.ErrIncompatible. The caller caches the result.
-func (w *Writer) Bind(t *typed.Type) (*Binding, error) { return w.bind(t, columns.Fit) }
-
-// BindStrictly is Bind with columns.FitStrictly.
-func (w *Writer) BindStrictly(t *typed.Type) (*Binding, error) { return w.bind(t, columns.FitStrictly) }
-
-func (w *Writer) bind(t *typed.Type, fit func(*iceberg.Schema, *typed.Type) (*columns.Fitted, error),
-) (*Binding, error) {
-	fitted, err := fit(w.cfg.Schema, t)
+func (w *Writer) Bind(t *typed.Type) (*Binding, error) {
+	fitted, err := columns.Fit(w.cfg.Schema, t)
 	if err != nil {
 		return nil, err
 	}

@@ -104,6 +104,7 @@ func TestNullsThatMayBeLargeValues(t *testing.T) {
 	const (
 		array    = `"type":"array","items":{"type":"double"}`
 		geometry = `"type":"struct","name":"io.debezium.data.geometry.Geometry","fields":[{"field":"wkb","type":"bytes"}]`
+		bits     = `"type":"bytes","name":"io.debezium.data.Bits","parameters":{"length":`
 		update   = `"op":"u","source":{"connector":"postgresql"}`
 	)
 	for _, c := range []struct {
@@ -112,6 +113,9 @@ func TestNullsThatMayBeLargeValues(t *testing.T) {
 	}{
 		{update, array, "null", true},
 		{update, geometry, "null", true},
+		{update, bits + `"5000"}`, "null", true},
+		{update, bits + `"12"}`, "null", false},
+		{update, `"type":"array","items":{"type":"string","name":"io.debezium.data.Uuid"}`, "null", false},
 		{update, array, "[]", false},
 		{update, text, "null", false},
 		{update + `,"before":{"id":1}`, array, "null", false},

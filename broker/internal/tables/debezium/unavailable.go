@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -47,20 +48,34 @@ func (e *Event) ClearUnavailable() error {
 	return fmt.Errorf("%s: %s", doubt, remedy)
 }
 
-// withoutPlaceholder has the ends of the names of the types that can be large, and are neither arrays nor text.
-var withoutPlaceholder = []string{".Geometry", ".Geography", ".SparseDoubleVector", ".Bits"}
+var (
+	// withoutPlaceholder has the ends of the names of the structs that can be large.
+	withoutPlaceholder = []string{".Geometry", ".Geography", ".SparseDoubleVector"}
+	// elementsWithPlaceholder are the types whose arrays always have one.
+	elementsWithPlaceholder = []string{"io.debezium.data.Uuid", "io.debezium.time.Date"}
+)
+
+// inlineBitsMax is a length up to which PostgreSQL always stores a bit string within its row.
+const inlineBitsMax = 128
 
 // mayBeOmitted reports whether v is what Debezium sends if its placeholder does not fit the column's type. That is so
-// for most arrays. A schema does not tell them from the others: text[] has a placeholder, and inet[] has none.
+// for most arrays, and a schema seldom tells them from the others: text[] and json[] have a placeholder, but inet[] and
+// hstore[] have the same schemas and none.
 func mayBeOmitted(t *typed.Type, v *typed.Value) bool {
 	switch {
 	case t.Source == nil:
 		return false
 	case t.Kind == typed.List:
-		return v.Null || len(v.Items) == 0 && t.Source.Number != 0 // A repeated field of Protobuf cannot be null.
+		isNull := v.Null || len(v.Items) == 0 && t.Source.Number != 0 // A repeated field of Protobuf cannot be null.
+		return isNull && !slices.Contains(elementsWithPlaceholder, t.Element.Source.Logical)
+	case !v.Null:
+		return false
+	case t.Source.Logical == "io.debezium.data.Bits":
+		length, err := strconv.Atoi(t.Source.Parameters["length"])
+		return err != nil || length > inlineBitsMax
 	}
-	return v.Null && slices.ContainsFunc(withoutPlaceholder, func(name string) bool {
-		return strings.HasSuffix(t.Source.Logical, name)
+	return slices.ContainsFunc(withoutPlaceholder, func(end string) bool {
+		return strings.HasSuffix(t.Source.Logical, end)
 	})
 }
 
@@ -69,8 +84,12 @@ func mayBeOmitted(t *typed.Type, v *typed.Value) bool {
 func ClearPlaceholders(t *typed.Type, row typed.Value) error {
 	var names []string
 	for i := range t.Fields {
-		if f := &t.Fields[i]; isPlaceholder(f.Type, &row.Items[i]) {
-			row.Items[i] = typed.Value{Null: true}
+		switch f, v := &t.Fields[i], &row.Items[i]; {
+		case v.Null:
+		case hasForm(f.Type, typed.Undeclared):
+			names = append(names, clearMembers(v)...)
+		case isPlaceholder(f.Type, v):
+			*v = typed.Value{Null: true}
 			names = append(names, f.Name)
 		}
 	}
@@ -87,7 +106,7 @@ func isPlaceholder(t *typed.Type, v *typed.Value) bool {
 	}
 	switch t.Kind {
 	case typed.String, typed.Binary:
-		return isPlaceholderText(v.Bytes) || t.Source != nil && isPlaceholderJSON(t.Source.Form, v.Bytes)
+		return isPlaceholderText(v.Bytes) || hasForm(t, typed.JSONText) && isPlaceholderJSON(v.Bytes)
 	case typed.Map:
 		return len(v.Items) == 2 && isPlaceholder(t.Key, &v.Items[0])
 	case typed.List:
@@ -120,30 +139,30 @@ var placeholderInJSON = func() (texts []string) {
 	return append(texts, placeholderHstore, strings.ReplaceAll(fmt.Sprint([]byte(placeholder)), " ", ","))
 }()
 
-// isPlaceholderJSON serves the properties to which a JSON Schema gives no single type, or which it does not declare.
-func isPlaceholderJSON(form typed.Form, text []byte) bool {
-	switch form {
-	case typed.JSONText:
-		return slices.ContainsFunc(placeholderInJSON, func(p string) bool { return p == string(text) })
-	case typed.Undeclared:
-		return hasPlaceholderMember(text)
-	}
-	return false
+func isPlaceholderJSON(text []byte) bool {
+	return slices.ContainsFunc(placeholderInJSON, func(p string) bool { return p == string(text) })
 }
 
-func hasPlaceholderMember(object []byte) bool {
-	if !slices.ContainsFunc(placeholderInJSON, func(p string) bool { return bytes.Contains(object, []byte(p)) }) {
-		return false
+// clearMembers serves the properties that a JSON Schema does not declare. It returns the names of those it has cleared.
+func clearMembers(object *typed.Value) (names []string) {
+	if !slices.ContainsFunc(placeholderInJSON, func(p string) bool { return bytes.Contains(object.Bytes, []byte(p)) }) {
+		return nil
 	}
 	var members map[string]json.RawMessage
-	_ = json.Unmarshal(object, &members) // A decoder has written the text.
-	for _, text := range members {
-		if isPlaceholderJSON(typed.JSONText, text) {
-			return true
+	_ = json.Unmarshal(object.Bytes, &members) // A decoder has written the text.
+	for _, name := range slices.Sorted(maps.Keys(members)) {
+		if isPlaceholderJSON(members[name]) {
+			members[name] = nil
+			names = append(names, name)
 		}
 	}
-	return false
+	if names != nil {
+		object.Bytes, _ = json.Marshal(members) // Each member is valid.
+	}
+	return names
 }
+
+func hasForm(t *typed.Type, form typed.Form) bool { return t.Source != nil && t.Source.Form == form }
 
 // spellsPlaceholder recognises the form for arrays of numbers, which has an element for each byte of the placeholder.
 // A number's encoding depends on its type, scale and converter. In every encoding, two of those elements are equal

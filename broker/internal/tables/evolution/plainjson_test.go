@@ -40,7 +40,8 @@ func TestPlainJSONOfConnect(t *testing.T) {
 		{inAvro(`["null",{"type":"map","values":"string"}]`), `{"null":"x"}`, "c=x"},
 		{inAvro(`["null","double"]`), `"NaN"`, "c=NaN"},
 
-		{quoted, `"1234"`, "c=-26588.24"},
+		{quoted, `"1234"`, "!malformed"},
+		{quoted, `"AfQ="`, "c=5.00"},
 		{quoted, `"12.34"`, "c=12.34"},
 		{jsonDecimal(`"scale":"2"`), `"1234"`, "c=-26588.24"},
 

@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"fmt"
 
+	"github.com/flotilla-log/flotilla/proto/schema/internal/format"
 	"github.com/flotilla-log/flotilla/proto/schema/typed"
 )
 
@@ -37,8 +38,7 @@ func (e *encoder) connectBytes(n *node, text string, depth int) error {
 	case n.logical.name == "big-decimal":
 		return fmt.Errorf("%.60q may be a decimal in base64, for which a big-decimal gives no scale", text)
 	case isText && !isConnectDecimal(n):
-		return fmt.Errorf(`%.60q may be a number or base64: for base64, give the type "connect.name": %q`, text,
-			typed.ConnectDecimal)
+		return format.AmbiguousDecimal(text)
 	case n.kind == "bytes":
 		e.integer(len(b))
 	case n.logical.isDecimal() && len(b) > 0 && len(b) < n.size && n.size <= maxDigits:

@@ -1,6 +1,15 @@
 package format
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"fmt"
+)
+
+// AmbiguousDecimal returns the error for a string of Kafka Connect that has two readings.
+func AmbiguousDecimal(text string) error {
+	return fmt.Errorf("%.60q may be a number or base64: set decimal.handling.mode=precise in the connector, and "+
+		"decimal.format=NUMERIC in its converter", text)
+}
 
 // ConnectParameters reads the value of "connect.parameters", where Kafka Connect's converters put the parameters of a
 // schema.

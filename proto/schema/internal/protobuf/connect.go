@@ -2,7 +2,6 @@ package protobuf
 
 import (
 	"encoding/base64"
-	"fmt"
 
 	"github.com/flotilla-log/flotilla/proto/schema/internal/format"
 	"github.com/flotilla-log/flotilla/proto/schema/typed"
@@ -80,7 +79,7 @@ func checkQuoted(kind typed.Kind, text string) error {
 	switch kind {
 	case typed.Int, typed.Long, typed.Float, typed.Double, typed.Decimal:
 		if _, err := base64.StdEncoding.DecodeString(text); err == nil && text != "Infinity" {
-			return fmt.Errorf("%.60q may be a number or base64: set decimal.format=NUMERIC in the converter", text)
+			return format.AmbiguousDecimal(text)
 		}
 	}
 	return nil
