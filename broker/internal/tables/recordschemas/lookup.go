@@ -53,6 +53,8 @@ type current struct {
 	existing map[ref]bool
 	listed   bool
 
+	latestSchema *loaded // that of latest
+
 	latest     typed.Decoder
 	revisions  *[]ref
 	keysListed bool
@@ -107,6 +109,7 @@ func (r *Resolver) fetch(ctx context.Context, of ref) (*loaded, error) {
 			return nil, err
 		}
 		req, version = schemas.IDRequest{ID: v.ID, Subject: of.subject}, v
+		s.createdMs = v.CreatedMs
 	}
 	parsed, err := payloads.Load(ctx, r.cfg.Registry, req)
 	if errors.Is(err, schema.ErrInvalid) {

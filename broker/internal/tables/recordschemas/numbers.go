@@ -13,7 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/proto/schema/typed"
 )
 
-// historyVersionsMax is the number of a subject's newest versions that are searched for removed Protobuf fields.
+// historyVersionsMax is the number of a subject's newest versions that are searched for changes of its fields.
 const historyVersionsMax = 100
 
 // numberHistory is that of one schema. A Resolver keeps only the last, because a table asks about one type at a time.

@@ -8,6 +8,7 @@
 //	numbers.go     which Protobuf numbers a subject has given to new fields
 //	plainjson.go   which program has written the JSON of the mode latest
 //	pulsar.go      the schemas of Pulsar's producers
+//	units.go       which records are older than the scale or unit of the latest schema
 //	primitives.go  Pulsar's primitive types
 //	keyvalue.go    Pulsar's type KEY_VALUE
 //	javajson.go    the bytes in the JSON of Pulsar's Java client
@@ -103,6 +104,9 @@ func (r *Resolver) Decoder(ctx context.Context, batch *record.Header, rec *recor
 	}
 	if r.cfg.Mode == settings.Latest {
 		d, err := r.latest(ctx)
+		if err == nil {
+			err = r.checkUnits(ctx, r.current.latestSchema, rec)
+		}
 		return d, rec.Value, err
 	}
 	header := func(name string) []byte {
@@ -237,6 +241,7 @@ func (r *Resolver) latest(ctx context.Context) (typed.Decoder, error) {
 		s, err = r.load(ctx, version)
 	}
 	if err == nil {
+		r.current.latestSchema = s
 		r.current.latest, err = s.decoder(true, nil)
 	}
 	if err != nil {
@@ -259,6 +264,9 @@ type loaded struct {
 	annotated bool
 	// latest is set in that mode, and debezium is Config.Debezium.
 	latest, debezium bool
+	// createdMs is known for a version. unitChanges is nil until checkUnits needs it.
+	createdMs   int64
+	unitChanges *[]unitChange
 	// reused is nil unless the decoders are annotated ones of Protobuf.
 	reused func(typed.FieldNumber, string, string) (bool, error)
 	// pulsar is nil unless Pulsar's front end has registered the schema.
