@@ -85,12 +85,18 @@ func fromTwosComplement(b []byte) *big.Int {
 
 // parseBase64OrNumber takes a text with both forms, such as 1234, for malformed.
 func parseBase64OrNumber(text []byte, scale int64) number {
-	n := parseNumber(string(text))
+	switch written, encoded := parseNumber(string(text)), parseBase64(text, scale); {
+	case encoded.unscaled == nil:
+		return written
+	case written.unscaled == nil:
+		return encoded
+	}
+	return number{}
+}
+
+func parseBase64(text []byte, scale int64) number {
 	b, err := base64.StdEncoding.AppendDecode(nil, text)
-	switch {
-	case err != nil || len(b) == 0:
-		return n
-	case n.unscaled != nil:
+	if err != nil || len(b) == 0 {
 		return number{}
 	}
 	return number{fromTwosComplement(b), scale}
@@ -157,6 +163,19 @@ func fitDecimal(at place, t *typed.Type) (form, bool) {
 	return decimalForm(at, t, func(v typed.Value) number {
 		return number{fromTwosComplement(v.Bytes), int64(t.Scale)}
 	}), true
+}
+
+// fitDecimalBytes serves a decimal that a JSON Schema declares as a string of bytes with a scale. Unless the fitter is
+// strict, it needs a decimal column, because one of strings or bytes may hold the values as they are encoded.
+func (f *fitter) fitDecimalBytes(at place, t *typed.Type) (form, bool) {
+	scale, err := strconv.ParseInt(t.Source.Parameters[typed.ScaleParameter], 10, 32)
+	if t.Source.Logical != typed.JSONBytes || err != nil {
+		return form{}, false
+	}
+	r := decimalForm(at, decimalType(t.Source.Parameters), func(v typed.Value) number {
+		return parseBase64(v.Bytes, scale)
+	})
+	return r, f.strict || r.typ.Kind == typed.Decimal && at.accepts(r.typ)
 }
 
 func decimalForm(at place, declared *typed.Type, read func(typed.Value) number) form {

@@ -26,7 +26,7 @@ func ExactDecimal(t *typed.Type) func(typed.Value) (unscaled *big.Int, scale int
 		return nil
 	}
 	return func(v typed.Value) (*big.Int, int64) {
-		if n := read(v); n.valid() {
+		if n := read(v).unwrapped(); n.valid() {
 			return n.unscaled, n.scale
 		}
 		return nil, 0

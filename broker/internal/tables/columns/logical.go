@@ -16,6 +16,9 @@ func (f *fitter) fitLogical(at place, t *typed.Type) (form, bool) {
 	if t.Source.Form != typed.Plain || t.Source.Logical == "" || at.says(jsonTextComment) {
 		return form{}, false
 	}
+	if r, ok := f.fitDecimalBytes(at, t); ok {
+		return r, true
+	}
 	r, ok := logicalForm(at, t)
 	switch {
 	case !ok || at.typ == nil || r.typ.Kind == t.Kind:

@@ -159,6 +159,8 @@ func TestConnectDecimals(t *testing.T) {
 	expectColumn(t, sized, `"?"`, "decimal(5, 2)", "!"+schema.ErrPayload.Error())
 	expectColumn(t, unsized, `12345678901234567890123.45`, "decimal(38, 2)", "12345678901234567890123.45")
 	expectColumn(t, inJSON(`{"type":"string","connect.type":"bytes"}`), `"YWI="`, "binary", "ab")
+	asBytes := source{schema.JSON, strings.Replace(unsized.text, `"number"`, `"string"`, 1)}
+	expectColumn(t, asBytes, `"1234"`, "decimal(38, 2)", "-26588.24")
 
 	declared := inProtobuf(`confluent.type.Decimal c = 1 [(confluent.field_meta) = {
 		params: [{key: "precision", value: "5"}, {key: "scale", value: "2"}]}];`)

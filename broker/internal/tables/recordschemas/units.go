@@ -139,7 +139,7 @@ func (r *Resolver) addUnits(units map[string]unit, path string, t *typed.Type) {
 	switch {
 	case t.Kind == typed.Decimal && (r.cfg.Debezium || name == typed.ConnectDecimal):
 		units[path] = unit{scale: strconv.Itoa(t.Scale)}
-	case name == typed.ConnectDecimal:
+	case name == typed.ConnectDecimal, name == typed.JSONBytes && t.Source.Parameters[typed.ScaleParameter] != "":
 		units[path] = unit{scale: t.Source.Parameters[typed.ScaleParameter]}
 	case strings.HasPrefix(name, "io.debezium.time."), strings.HasPrefix(name, "org.apache.kafka.connect.data."):
 		units[path] = unit{temporal: name[strings.LastIndexByte(name, '.'):]}
