@@ -58,13 +58,14 @@ func main() {
 	procs.Main("tables", func(ctx context.Context) error { return run(ctx, o) })
 }
 
-const allTrials = "built-in,external,evolution,cdc,postgres,mysql"
+const allTrials = "built-in,external,evolution,snapshots,cdc,postgres,mysql"
 
 // trials return a summary of what they have checked.
 var trials = map[string]func(*trial, context.Context) (string, error){
 	"built-in":  (*trial).withBuiltIn,
 	"external":  (*trial).withExternal,
 	"evolution": (*trial).withEvolution,
+	"snapshots": (*trial).withSnapshots,
 	"cdc":       (*trial).withDebezium,
 	"postgres":  (*trial).withPostgresSeeds,
 	"mysql":     (*trial).withMySQLSeeds,
