@@ -88,7 +88,8 @@ func stopUnsupported(err error, src *Source) error {
 			convert.Text(err))
 	}
 	return stopf(ownEntry, "The table uses a feature that this release cannot write: %s. Iceberg cannot undo an "+
-		"upgrade of the format. If you need the table's rows, first rename it in the catalog.", convert.Text(err))
+		"upgrade of the format. If you need the table's rows, first rename it in the catalog, or drop it with "+
+		"--keep-files.", convert.Text(err))
 }
 
 func stopOutside(err error) error {
