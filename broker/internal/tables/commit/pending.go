@@ -74,7 +74,8 @@ func (c *committer) noteCommit() {
 
 // commitPending makes the round's data commit. After a failure, the files stay pending.
 func (c *committer) commitPending(ctx context.Context) (err error) {
-	c.stale = true // Another program may have committed during the round.
+	// Another program may have committed during the round. Only an append is cheap to write again.
+	c.stale = c.stale || c.progress.Upsert != nil
 	for range conflictsMax {
 		if c.stale {
 			if err := c.reload(ctx); err != nil {
