@@ -2,6 +2,7 @@ package commit
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -89,5 +90,30 @@ func TestAnotherBranchTakesTheSequenceNumber(t *testing.T) {
 		if m, _ := w.table(); m.SnapshotByID(first) != nil {
 			w.Error("the second attempt has expired nothing")
 		}
+	})
+}
+
+func TestMergesThatKeepConflictingAreAWarning(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.src.Settings.Maintenance = true
+		w.onCatalog = func(c *format.Commit, call tableCall) (*format.Table, error) {
+			merges := func(u format.Update) bool { return u.Snapshot != nil && u.Snapshot.Summary["operation"] == "replace" }
+			if c != nil && slices.ContainsFunc(c.Updates, merges) {
+				return nil, format.ErrConflict
+			}
+			return call()
+		}
+		w.start()
+		for range 20 {
+			w.logs[0].Produce(0, "a=1")
+			w.pass(interval)
+		}
+		w.pass(10 * time.Minute)
+		w.expectHealthy(20)
+		w.pass(30 * time.Minute)
+		w.expectWarning("merging files")
+		w.set(func() { w.onCatalog = nil })
+		w.pass(10 * time.Minute)
+		w.expectHealthy(20)
 	})
 }

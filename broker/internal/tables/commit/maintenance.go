@@ -149,7 +149,10 @@ func (c *committer) runTask(ctx context.Context, name string, outcome *problem,
 		return false
 	}
 	if errors.Is(err, format.ErrConflict) {
-		err = nil
+		outcome.conflicts++
+		if outcome.conflicts < conflictsMax {
+			return true
+		}
 	}
 	if outcome.set(failed(name, err)) {
 		c.Logger.Warn("the maintenance of a table has failed", "topic", c.src.Topic, "task", name, "error", err)

@@ -51,6 +51,8 @@ func partial(step string, err error) error {
 type problem struct {
 	step, text string
 	since      time.Time
+	// conflicts counts those of a task of maintenance since its last success or new text.
+	conflicts int
 }
 
 // set reports whether the problem has a new text. A nil error clears it.
