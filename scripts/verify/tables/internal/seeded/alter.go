@@ -62,7 +62,8 @@ func (t *Table) move() string { return t.replace(t.values[0].of) }
 // replace drops the first column, and adds one with its name at the end.
 func (t *Table) replace(of columnType) string {
 	c := column{name: t.values[0].name, of: of}
-	if of.name != t.values[0].of.name {
+	// MySQL's boolean is an integer in a snapshot, and a boolean if Debezium has read its definition from the log.
+	if of.name != t.values[0].of.name || t.plan.dialect == MySQL && of.name == "boolean" {
 		t.retyped = append(t.retyped, c.name)
 	}
 	sql := t.drop()

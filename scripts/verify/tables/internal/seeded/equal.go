@@ -89,10 +89,11 @@ func (p *Plan) equalScalar(k kind, want string, got any) bool {
 	case interval:
 		return equalNumber(want, got) || of == "text" && intervalMicros(value) == want
 	case geometry:
+		got = asStruct(got)
 		srid, wkb, _ := strings.Cut(strings.ToLower(want), " ")
 		return field(got, "srid") == "int:"+srid && field(got, "wkb") == "bytes:"+wkb
 	case figure:
-		return equalFigure(want, got)
+		return equalFigure(want, asStruct(got))
 	}
 	return equalText(want, got)
 }
@@ -102,6 +103,8 @@ func (p *Plan) hasType(k kind, got any) bool {
 	switch of, _ := split(got); {
 	case of == "":
 		return true
+	case k == geometry || k == figure:
+		return false
 	case k == integer || k == clock:
 		return of == "int" || of == "decimal"
 	case k == single || k == double:

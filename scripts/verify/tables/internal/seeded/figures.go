@@ -2,6 +2,7 @@ package seeded
 
 import (
 	byteorder "encoding/binary"
+	"encoding/json"
 	"fmt"
 	"math"
 	"slices"
@@ -12,6 +13,19 @@ import (
 func equalFigure(want string, got any) bool {
 	numbers := strings.FieldsFunc(want, func(r rune) bool { return strings.ContainsRune("()[]{}<>,", r) })
 	return slices.EqualFunc(numbers, coordinates(got), func(w string, g any) bool { return equalFloat(w, g, 64) })
+}
+
+// asStruct reads a geometry that has become JSON because its column was a string before.
+func asStruct(got any) any {
+	var g struct {
+		SRID int
+		WKB  []byte
+	}
+	_, text := split(got)
+	if err := json.Unmarshal([]byte(text), &g); err != nil {
+		return got
+	}
+	return map[string]any{"srid": fmt.Sprint("int:", g.SRID), "wkb": fmt.Sprintf("bytes:%x", g.WKB)}
 }
 
 func coordinates(got any) []any {

@@ -38,6 +38,8 @@ func (p *Plan) sends(of columnType, value string) bool {
 		return err == nil
 	case of.kind == clock && mode == "connect":
 		return withinDay.MatchString(value) && !finerThanMillis.MatchString(value)
+	case of.kind == clock && mode == "isostring":
+		return withinDay.MatchString(value)
 	case of.kind == timestamp && mode == "connect":
 		return !finerThanMillis.MatchString(value)
 	case of.kind == timestamp && mode == "nanoseconds":
