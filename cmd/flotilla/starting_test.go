@@ -22,7 +22,7 @@ func TestLoneBrokerSaysWhyItIsNotReady(t *testing.T) {
 		code int
 		want string
 	}{
-		{[]string{"health"}, cli.ExitUnhealthy, why},
+		{[]string{"health", "--timeout", "30s"}, cli.ExitUnhealthy, why},
 		{[]string{"health", "--ready", "--wait", "100ms"}, cli.ExitUnhealthy, why},
 		{[]string{"health", "--wait", "-1s"}, cli.ExitUsage, ""},
 		{[]string{"cluster", "status", "--check"}, cli.ExitUnhealthy, why},

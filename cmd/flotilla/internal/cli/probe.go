@@ -111,8 +111,11 @@ func (a *App) probe(ctx context.Context, addr string) diagnosis {
 			addr, r.err)
 	case r.failedIn("remote error") && strings.Contains(r.err.Error(), "certificate"): // alerts have no exported type
 		return mistake(ExitRefused, "%s refuses the client's certificate: check tls.crt in --tls-dir (%v)", addr, r.err)
+	case ctx.Err() != nil && !r.failedIn("dial"):
+		return diagnosis{text: addr + " accepts connections but does not answer: the broker is frozen or overloaded, " +
+			"unless --brokers has the wrong port"}
 	case ctx.Err() != nil:
-		return diagnosis{text: addr + " does not answer: check --brokers, and that no firewall blocks the port"}
+		return diagnosis{text: addr + " does not answer: check its host, --brokers, and that no firewall blocks the port"}
 	case r.failedIn("dial"):
 		return diagnosis{text: fmt.Sprintf("no broker at %s (%v): check --brokers, or start the broker", addr,
 			errors.Unwrap(r.err))}

@@ -48,8 +48,10 @@ its disk.`,
 				}
 				onlyStatus := isSetAside(&s, s.BrokerID) // that broker may refuse other requests
 				s = majorityStatus(cmd.Context(), a, s)
-				findCutOff(cmd.Context(), a, &s)
+				answers := askFailed(cmd.Context(), a, &s)
+				findCutOff(&s, answers)
 				view := ClusterToJSON(&s)
+				view.markSilent(answers)
 				if !onlyStatus {
 					view.addStorage(cmd.Context(), admin)
 					var wg sync.WaitGroup // both wait for an unresponsive broker

@@ -50,6 +50,8 @@ type (
 		KafkaListeners []listenerJSON  `json:"kafkaListeners,omitempty"`
 		Load           *brokerLoadJSON `json:"load,omitempty"`
 		Disk           *diskJSON       `json:"disk,omitempty"`
+		// silent says that this failed broker neither answers the command line nor refuses its connection.
+		silent bool
 	}
 	brokerLoadJSON struct {
 		BytesIn      int64 `json:"bytesInPerSecond"`

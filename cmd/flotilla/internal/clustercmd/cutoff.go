@@ -49,8 +49,8 @@ func majorityStatus(ctx context.Context, a *cli.App, s client.ClusterStatus) cli
 }
 
 // findCutOff corrects the state of the failed brokers that tell the command line that they are cut off.
-func findCutOff(ctx context.Context, a *cli.App, s *client.ClusterStatus) {
-	for i, h := range askFailed(ctx, a, s) {
+func findCutOff(s *client.ClusterStatus, answers []BrokerHealth) {
+	for i, h := range answers {
 		b := &s.Brokers[i]
 		cause, aside := strings.CutPrefix(h.Reason, "it is set aside: ")
 		if !aside || !strings.Contains(cause, fmt.Sprintf("broker %d cannot reach", b.ID)) {
@@ -66,6 +66,13 @@ func findCutOff(ctx context.Context, a *cli.App, s *client.ClusterStatus) {
 				Problem:        fmt.Sprintf("broker %d is set aside: %s", b.ID, cause),
 			})
 		}
+	}
+}
+
+// markSilent records which failed brokers have not refused the connection, so that their process may still exist.
+func (c *ClusterJSON) markSilent(answers []BrokerHealth) {
+	for i, h := range answers {
+		c.Brokers[i].silent = h.silent
 	}
 }
 

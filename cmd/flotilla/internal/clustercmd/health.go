@@ -7,10 +7,12 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
@@ -33,12 +35,18 @@ type BrokerHealth struct {
 	id     int32
 	// disconnected says that the connection failed before the timeout.
 	disconnected bool
+	// silent says that neither an answer nor a refusal came before the timeout.
+	silent bool
 }
 
 func (h BrokerHealth) failed() bool { return h.Status != healthpb.HealthCheckResponse_SERVING.String() }
 
 // healthUnsupported is the status of a broker whose release cannot answer --ready.
 const healthUnsupported = "UNSUPPORTED"
+
+// handshakePatience is how long a broker may take to answer a new connection, unless --timeout is given. The kernel
+// accepts the connections of a frozen broker, and gRPC by itself would wait 20 s.
+const handshakePatience = 5 * time.Second
 
 func HealthCommand(a *cli.App) *cobra.Command {
 	var ready bool
@@ -47,7 +55,8 @@ func HealthCommand(a *cli.App) *cobra.Command {
 		Use:   "health",
 		Short: "Check the health of each broker in --brokers",
 		Long: `Check each broker in --brokers with the standard gRPC health service. The exit code is 0 if all are
-serving and 7 otherwise. Use it as a container health check; it needs no shell.
+serving and 7 otherwise. Use it as a container health check; it needs no shell. A broker that does not
+answer the connection within 5 s is unreachable, unless you pass another --timeout.
 
 With --ready, a broker passes only once its replicas have caught up after its start, as for /readyz.
 In a rolling restart, wait for that before you stop the next broker.`,
@@ -59,10 +68,16 @@ In a rolling restart, wait for that before you stop the next broker.`,
 			if wait < 0 {
 				return cli.UsageErrorf("--wait is %s: it must not be negative", wait)
 			}
+			service, condition := "", "serving"
 			if ready {
-				return reportHealth(cmd.Context(), a, awaitHealth(cmd.Context(), a, grpcapi.ReadyService, wait), "ready")
+				service, condition = grpcapi.ReadyService, "ready"
 			}
-			return reportHealth(cmd.Context(), a, awaitHealth(cmd.Context(), a, "", wait), "serving")
+			var opts []grpc.DialOption
+			if !cmd.Flags().Changed("timeout") {
+				opts = append(opts, grpc.WithConnectParams(
+					grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: handshakePatience}))
+			}
+			return reportHealth(cmd.Context(), a, awaitHealth(cmd.Context(), a, service, wait, opts), condition)
 		},
 	}
 	cmd.Flags().BoolVar(&ready, "ready", false, "also require that the broker's replicas have caught up")
@@ -71,13 +86,17 @@ In a rolling restart, wait for that before you stop the next broker.`,
 }
 
 // awaitHealth checks all brokers until they pass in the same round, or until waiting longer is of no use.
-func awaitHealth(ctx context.Context, a *cli.App, service string, wait time.Duration) []BrokerHealth {
+func awaitHealth(
+	ctx context.Context, a *cli.App, service string, wait time.Duration, opts []grpc.DialOption,
+) []BrokerHealth {
 	unsupported := func(h BrokerHealth) bool { return h.Status == healthUnsupported }
 	for end := time.Now().Add(wait); ; {
-		var all []BrokerHealth
-		for _, addr := range a.Brokers {
-			all = append(all, askHealth(ctx, a, addr, service))
+		all := make([]BrokerHealth, len(a.Brokers))
+		var wg sync.WaitGroup
+		for i, addr := range a.Brokers {
+			wg.Go(func() { all[i] = askHealth(ctx, a, addr, service, opts...) })
 		}
+		wg.Wait()
 		left := time.Until(end)
 		if left <= 0 || !slices.ContainsFunc(all, BrokerHealth.failed) || slices.ContainsFunc(all, unsupported) {
 			return all
@@ -94,6 +113,9 @@ func reportHealth(ctx context.Context, a *cli.App, all []BrokerHealth, condition
 	for i, h := range all {
 		if h.disconnected && ctx.Err() == nil {
 			all[i].Error = cmp.Or(a.WhyUnreachable(ctx, h.Broker), h.Error)
+		}
+		if h.silent {
+			all[i].Error = fmt.Sprintf("no answer within %s: the broker is frozen, overloaded or unreachable", a.Timeout)
 		}
 	}
 	passed := len(slices.DeleteFunc(slices.Clone(all), BrokerHealth.failed))
@@ -113,7 +135,7 @@ func reportHealth(ctx context.Context, a *cli.App, all []BrokerHealth, condition
 	return err
 }
 
-func askHealth(ctx context.Context, a *cli.App, addr, service string) BrokerHealth {
+func askHealth(ctx context.Context, a *cli.App, addr, service string, opts ...grpc.DialOption) BrokerHealth {
 	h := BrokerHealth{Broker: addr, Status: "UNREACHABLE"}
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
@@ -126,7 +148,8 @@ func askHealth(ctx context.Context, a *cli.App, addr, service string) BrokerHeal
 		}
 		creds = credentials.NewTLS(cfg)
 	}
-	conn, err := grpc.NewClient("passthrough:///"+addr, grpc.WithTransportCredentials(creds))
+	opts = append([]grpc.DialOption{grpc.WithTransportCredentials(creds)}, opts...)
+	conn, err := grpc.NewClient("passthrough:///"+addr, opts...)
 	if err != nil {
 		h.Error = err.Error()
 		return h
@@ -142,6 +165,7 @@ func askHealth(ctx context.Context, a *cli.App, addr, service string) BrokerHeal
 	if err != nil {
 		h.Error = err.Error()
 		h.disconnected = status.Code(err) == codes.Unavailable
+		h.silent = status.Code(err) == codes.DeadlineExceeded
 		return h
 	}
 	h.Status = resp.GetStatus().String()

@@ -44,21 +44,28 @@ func writeClusterProblems(w io.Writer, c *ClusterJSON) {
 	}
 }
 
-// absentBrokers names the brokers that are down. It is empty if there are none.
+// absentBrokers names the brokers that are down or frozen, with the remedy. It is empty if there are none.
 func absentBrokers(brokers []brokerJSON) string {
-	var ids []int32
+	var down, silent []int32
 	for _, b := range brokers {
-		if b.State == string(client.BrokerFailed) || b.State == string(client.BrokerLeft) {
-			ids = append(ids, b.ID)
+		if b.silent {
+			silent = append(silent, b.ID)
+		} else if b.State == string(client.BrokerFailed) || b.State == string(client.BrokerLeft) {
+			down = append(down, b.ID)
 		}
 	}
-	switch len(ids) {
-	case 0:
-		return ""
-	case 1:
-		return fmt.Sprintf("broker %d is down: start it with its data directory", ids[0])
+	var causes []string
+	name := func(ids []int32, one, several string) {
+		if len(ids) == 1 {
+			causes = append(causes, fmt.Sprintf("broker %d %s", ids[0], one))
+		} else if len(ids) > 1 {
+			causes = append(causes, fmt.Sprintf("brokers %s %s", cli.JoinInts(ids), several))
+		}
 	}
-	return fmt.Sprintf("brokers %s are down: start them with their data directories", cli.JoinInts(ids))
+	name(down, "is down: start it with its data directory", "are down: start them with their data directories")
+	name(silent, "is frozen or unreachable: check its host, and resume or restart its process",
+		"are frozen or unreachable: check their hosts, and resume or restart their processes")
+	return strings.Join(causes, "; ")
 }
 
 // splitEffects separates the problems that come from absent brokers from the others.
