@@ -28,7 +28,7 @@ func TestDocumentedDefaults(t *testing.T) {
 			fmt.Sprintf("`--compact-bytes-per-second` (%d MiB)", cfg.Compaction.BytesPerSecond>>20),
 			fmt.Sprintf("`--compact-memory` (%d MiB)", cfg.Compaction.MemoryBytes>>20),
 		},
-		"../docs/reference/limits.md": {fmt.Sprintf("`--disk-reserve`, %d MiB", cfg.DiskReserve>>20)},
+		"../docs/operating/disk-space.md": {fmt.Sprintf("`--disk-reserve`, %d MiB", cfg.DiskReserve>>20)},
 	} {
 		text, err := os.ReadFile(path)
 		if err != nil {

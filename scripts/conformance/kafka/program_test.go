@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// program is a client in another language: a command that takes a verb and its arguments. docs/internals/testing.md
+// program is a client in another language: a command that takes a verb and its arguments. clients/README.md
 // describes the verbs.
 type program struct {
 	argv []string

@@ -132,7 +132,7 @@ func (l *login) librdkafka() []string {
 		"-X", "ssl.key.location="+filepath.Join(l.dir, "tls.key"))
 }
 
-// environment puts the login into the environment of programs, as docs/internals/testing.md says.
+// environment puts the login into the environment of programs, as clients/README.md says.
 func (l *login) environment(t *testing.T) {
 	for name, value := range map[string]string{"WAY": l.way, "DIR": l.dir, "PASSWORD": password, "TOKEN": l.token} {
 		t.Setenv("LOGIN_"+name, value)

@@ -11,7 +11,7 @@ import org.apache.kafka.common.*;
 import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.utils.AppInfoParser;
 
-/** The official client: the verbs of docs/internals/testing.md. */
+/** The official client: the verbs of README.md. */
 public class Conformance {
     public static void main(String[] args) throws Exception {
         switch (args[0]) {

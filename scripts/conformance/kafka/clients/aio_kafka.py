@@ -1,4 +1,4 @@
-"""aiokafka: the verbs version, produce and transact of docs/internals/testing.md."""
+"""aiokafka: the verbs version, produce and transact of README.md."""
 import asyncio
 import sys
 

@@ -1,4 +1,4 @@
-"""What the Python clients share: the command line of docs/internals/testing.md, and how results are shown."""
+"""What the Python clients share: the command line of README.md, and how results are shown."""
 import os
 import sys
 import threading

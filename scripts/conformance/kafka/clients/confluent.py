@@ -1,4 +1,4 @@
-"""confluent-kafka (librdkafka): the verbs of docs/internals/testing.md."""
+"""confluent-kafka (librdkafka): the verbs of README.md."""
 import os
 import time
 import confluent_kafka as ck

@@ -1,4 +1,4 @@
-"""kafka-python: the verbs of docs/internals/testing.md."""
+"""kafka-python: the verbs of README.md."""
 import kafka
 from kafka import KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import ConfigResource, ConfigResourceType, KafkaAdminClient, OffsetSpec

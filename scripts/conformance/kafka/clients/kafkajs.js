@@ -1,4 +1,4 @@
-// kafkajs: the verbs of docs/internals/testing.md.
+// kafkajs: the verbs of README.md.
 const { readFileSync } = require('fs')
 const readline = require('readline')
 const { Kafka, ConfigResourceTypes, logLevel } = require('kafkajs')
