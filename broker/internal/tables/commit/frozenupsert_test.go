@@ -72,7 +72,8 @@ func TestTheFrozenUpsertTableContinues(t *testing.T) {
 const storedUpsertProgress = `{"version":2,"cluster_id":"one","topic_id":"01000000000000000000000000000000",` +
 	`"positions":[[0]],"deletes":true,"upsert":{"partitions":1,"deleted":2,` +
 	`"key_schemas":[{"prefix":"AAAAAAE=","encoding":"e"}],"removals":[{"name":"n","rows":3,"bytes":4}],` +
-	`"keys":{"shapes":["s"],"layouts":[1],"varies":true,"null":true,"assumed":["a"],"scales":["e"],"foreign":2,` +
+	`"keys":{"shapes":["s"],"layouts":[1],"varies":true,"styles":1,"fractions":[4],` +
+	`"null":true,"assumed":["a"],"scales":["e"],"foreign":2,` +
 	`"misfits":3,"undecoded":true,"undecoded_removal":true,"identified":true,"audited":true,"column":12,"doubted":true},` +
 	`"caught_up":true,"conflict":[{"partition":0,"offset":5},{"partition":1,"offset":6}],"unreadable":true,` +
 	`"compacted":true,"partly_truncated":true}}`

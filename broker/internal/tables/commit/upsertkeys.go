@@ -96,6 +96,9 @@ func (u *upsertProgress) keyDoubt() string {
 	switch {
 	case len(k.Shapes) > 1 && !k.Accidental() && !sameBytes, len(k.Scales) > 1:
 		return changed
+	case k.MixedStrings():
+		return "strings in the keys have timestamps or JSON in several spellings, and their schema does not name " +
+			"these types, so a key may have a row for each spelling"
 	case k.allHaveIDs():
 	case !u.keysComparable():
 		return changed
@@ -126,6 +129,8 @@ func (u *upsertProgress) conflictCause() string {
 // uncompared says which error rows a later record may have missed. u must have the findings of the survey.
 func (u *upsertProgress) uncompared() convert.Uncompared {
 	switch k := &u.Keys; {
+	case k.MixedStrings():
+		return convert.AllKeys
 	case u.keyDoubt() == "" || k.allHaveIDs():
 		return convert.NoKeys
 	case k.UndecodedRemoval || !k.Identified || k.Foreign > 0:

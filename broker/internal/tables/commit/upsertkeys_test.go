@@ -127,6 +127,7 @@ func TestTheCensusDecidesTheComparisonAndTheWarning(t *testing.T) {
 		warns   bool
 	}{
 		"foreign schemas":       {[]keyid.Census{foreign}, upsert.ByID, false},
+		"times in strings":      {[]keyid.Census{{Shapes: one, Styles: 1, Fractions: []uint32{3, 4}}}, upsert.ByID, true},
 		"then text":             {[]keyid.Census{foreign, {Undecoded: true}}, upsert.ByEither, true},
 		"then numbers":          {[]keyid.Census{foreign, misfits}, upsert.ByBytes, true},
 		"numbers that fit":      {[]keyid.Census{misfits, foreign}, upsert.ByBytes, false},

@@ -5,10 +5,12 @@ import "slices"
 // Census describes a set of keys. It is a stored format, in the table's progress. Its lists stop growing at two, which
 // stands for several. Copies share them, so they are replaced and never changed.
 type Census struct {
-	// Shapes, Layouts and Varies are those of the decoded keys. See Identity.
-	Shapes  []string `json:"shapes,omitempty"`
-	Layouts []uint32 `json:"layouts,omitempty"`
-	Varies  bool     `json:"varies,omitempty"`
+	// The first five fields are those of the decoded keys. See Identity.
+	Shapes    []string `json:"shapes,omitempty"`
+	Layouts   []uint32 `json:"layouts,omitempty"`
+	Varies    bool     `json:"varies,omitempty"`
+	Styles    Styles   `json:"styles,omitempty"`
+	Fractions []uint32 `json:"fractions,omitempty"`
 	// Null is set if a row has a key that decodes to null, and so may have replaced the rows of other records.
 	Null bool `json:"null,omitempty"`
 	// Assumed identifies the schemas of the keys that name none. With another schema, equal bytes may get another ID.
@@ -43,6 +45,8 @@ func (c *Census) Note(key Identity, assumed, encoding string) {
 	c.Layouts = with(c.Layouts, key.Layout)
 	c.Assumed = with(c.Assumed, assumed)
 	c.Varies = c.Varies || key.Varies
+	c.Styles |= key.Styles
+	c.Fractions = with(c.Fractions, key.Fractions)
 }
 
 // Add adds the keys of another census.
@@ -52,6 +56,8 @@ func (c *Census) Add(other Census) {
 	c.Assumed = with(c.Assumed, other.Assumed...)
 	c.Scales = with(c.Scales, other.Scales...)
 	c.Varies = c.Varies || other.Varies
+	c.Styles |= other.Styles
+	c.Fractions = with(c.Fractions, other.Fractions...)
 	c.Null = c.Null || other.Null
 	c.Foreign += other.Foreign
 	c.Misfits += other.Misfits

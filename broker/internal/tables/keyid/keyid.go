@@ -16,6 +16,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"hash/crc32"
+	"strings"
 
 	"github.com/flotilla-log/flotilla/proto/schema/typed"
 )
@@ -51,6 +52,8 @@ type Encoder struct {
 type state struct {
 	out            []byte
 	varies, scaled bool
+	styles         Styles
+	fractions      uint32
 	// floats has the floats of a key in PlainJSON. It is nil for other keys.
 	floats map[float]bool
 }
@@ -64,6 +67,7 @@ type float struct {
 func NewEncoder(name string, t *typed.Type, syntax Syntax) *Encoder {
 	hash := sha256.New()
 	p := planner{shape: hash, json: syntax != Binary}
+	p.styled = syntax != TypedJSON && (name == "" || strings.HasSuffix(name, "Key"))
 	e := &Encoder{syntax: syntax, root: p.plan(t)}
 	if class, _ := p.logical(t); class != "" {
 		name = "" // The name of a logical type only says how a value is spelled.
@@ -94,12 +98,15 @@ type Identity struct {
 	Varies bool
 	// Scaled is set if a value depends on a logical type, such as on its scale or unit.
 	Scaled bool
+	// Styles are those of the plain strings. Fractions is a hash of the lengths of their times' fractions, or 0.
+	Styles    Styles
+	Fractions uint32
 }
 
 // Identify takes a payload with its decoded value.
 func (e *Encoder) Identify(v typed.Value, payload []byte) Identity {
 	s := &e.state
-	s.out, s.varies, s.scaled = s.out[:0], false, false
+	*s = state{out: s.out[:0], floats: s.floats}
 	clear(s.floats)
 	e.root(s, v)
 	var layout uint32
@@ -118,7 +125,8 @@ func (e *Encoder) Identify(v typed.Value, payload []byte) Identity {
 		sum := sha256.Sum256(s.out)
 		s.out = append(s.out[:keptBytes], sum[:]...)
 	}
-	id := Identity{ID: s.out, Shape: e.text, Layout: layout, Varies: s.varies, Scaled: s.scaled}
+	id := Identity{ID: s.out, Shape: e.text, Layout: layout, Varies: s.varies, Scaled: s.scaled,
+		Styles: s.styles, Fractions: s.fractions}
 	if cap(s.out) > 8*bytesMax {
 		e.release()
 	}

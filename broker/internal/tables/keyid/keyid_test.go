@@ -109,6 +109,25 @@ func TestStoredIDs(t *testing.T) {
 	}
 }
 
+func TestTheCensusNoticesSpellingsInPlainStrings(t *testing.T) {
+	e := NewEncoder("shop.Key", &typed.Type{Kind: typed.String}, Binary)
+	for texts, want := range map[[2]string]bool{
+		{"2027-01-04T09:30:00Z", "2027-01-04T09:30:00.000Z"}: true,
+
+		{"09:30:00.12Z", "09:30:00.120Z"}: true, {"09:30:00.123Z", "09:30:00.120Z"}: false,
+		{"09:30:00.12Z", "09:30:00.123Z"}: false, {"Z", "1.0Z"}: false,
+		{"[1, 2]", "[1,2]"}: true, {"[1, 2]", "[1]"}: false, {`["a, b"]`, "[1,2]"}: false, {"", "[,"}: false,
+	} {
+		var c Census
+		for _, text := range texts {
+			c.Note(e.Identify(typed.Value{Bytes: []byte(text)}, nil), "", "")
+		}
+		if c.MixedStrings() != want {
+			t.Errorf("%q have the census %+v", texts, c)
+		}
+	}
+}
+
 func FuzzIDsKeepTheOrder(f *testing.F) {
 	f.Add(int64(-257), int64(-256), "", "")
 	f.Add(int64(256), int64(-1), "", "")

@@ -24,6 +24,8 @@ type attempt func(*state, typed.Value) bool
 type planner struct {
 	shape io.Writer
 	json  bool
+	// styled is set if the key may be Debezium's, in a schema without its logical types.
+	styled bool
 }
 
 func sourceOf(t *typed.Type) *typed.Source { return cmp.Or(t.Source, &typed.Source{}) }
@@ -133,7 +135,12 @@ func (p planner) physical(t *typed.Type) encode {
 	case sourceOf(t).Form != typed.Plain:
 		class, primitive = "json", func(s *state, v typed.Value) { s.appendJSON(v.Bytes) }
 	case t.Kind == typed.String:
-		class = "string"
+		class, primitive = "string", func(s *state, v typed.Value) {
+			if p.styled {
+				s.noteStyle(v.Bytes)
+			}
+			s.appendBytes(v.Bytes)
+		}
 	}
 	fmt.Fprint(p.shape, class)
 	return primitive
