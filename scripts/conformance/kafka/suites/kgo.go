@@ -14,7 +14,8 @@ func kgoParts(records int) []part {
 	const module, pkg = "github.com/twmb/franz-go", "./pkg/kgo"
 	const large = "TestTxnEtl|TestGroupETL|TestShareGroupETL"
 	return []part{
-		{name: "kgo", module: module, pkg: pkg, run: ".", skip: large, timeout: 8 * time.Minute, env: env},
+		{name: "kgo", module: module, pkg: pkg, run: ".", skip: large, timeout: 8 * time.Minute, env: env,
+			must: expected{"Test848RegexBrokerResolves": "a regular expression does not match __consumer_offsets"}},
 		{name: "kgo, extract, transform and load", module: module, pkg: pkg, run: large, timeout: 15 * time.Minute, env: env},
 	}
 }
