@@ -36,7 +36,6 @@ offset.storage.topic=connect-offsets
 offset.storage.partitions=1
 status.storage.topic=connect-status
 status.storage.partitions=1
-offset.storage.file.filename=connect-offsets
 offset.flush.interval.ms=1000
 scheduled.rebalance.max.delay.ms=0
 plugin.discovery=service_load
@@ -71,7 +70,11 @@ func (t *trial) startWorker(class string) (_ *debezium, err error) {
 	}
 	d.url = "http://" + d.port.Addrs[0]
 	file := filepath.Join(t.dir, "worker.properties")
-	err = os.WriteFile(file, fmt.Appendf(nil, workerSettings, strings.Join(t.cluster.KafkaAddrs(), ","), d.url), 0o600)
+	settings := fmt.Appendf(nil, workerSettings, strings.Join(t.cluster.KafkaAddrs(), ","), d.url)
+	if class == "ConnectStandalone" { // A distributed worker would take this for a setting of its topic.
+		settings = append(settings, "offset.storage.file.filename=connect-offsets\n"...)
+	}
+	err = os.WriteFile(file, settings, 0o600)
 	if err == nil {
 		d.process, err = startProcess("Connect", javaCommand(filepath.Join(t.java, "connect"), t.dir,
 			"-Duser.timezone=UTC", "-Dfile.encoding=UTF-8", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
