@@ -74,7 +74,12 @@ func (t *Table) replace(of columnType) string {
 
 func (t *Table) widenValue() string { return t.widen(t.values) }
 
-func (t *Table) widenKey() string { return t.widen(t.keys) }
+func (t *Table) widenKey() string {
+if slices.ContainsFunc(t.keys, t.plan.hidesScale) {
+return ""
+}
+return t.widen(t.keys)
+}
 
 // widen changes the first of the columns that has a wider type, if there is one.
 func (t *Table) widen(columns []column) string {
