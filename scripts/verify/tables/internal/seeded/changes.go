@@ -102,7 +102,7 @@ func (t *Table) scalar(c column) string {
 		if !t.plan.sends(c.of, value) {
 			continue
 		}
-		if isExtreme {
+		if isExtreme || t.plan.lacksDecimal(c.of) {
 			t.extreme = append(t.extreme, c.name)
 		}
 		return expand(c.of.write, quote(value))

@@ -8,6 +8,7 @@ import (
 	"math"
 	"math/big"
 	"reflect"
+"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -200,8 +201,7 @@ func equalDocument(want string, got any) bool {
 // equalTime follows the reference's section "Kafka Connect and Debezium".
 func (p *Plan) equalTime(k kind, want string, got any) bool {
 	if of, value := split(got); of == "text" && k == instant && p.format == protobuf {
-		at, err := time.Parse(time.RFC3339, value)
-		return strings.EqualFold(want, value) || err == nil && fmt.Sprint(at.UnixMicro()) == want
+return equalInstantText(want, value)
 	}
 	column, unit := "timestamp:", time.Microsecond
 	switch {
@@ -217,6 +217,18 @@ func (p *Plan) equalTime(k kind, want string, got any) bool {
 		want = fmt.Sprint(time.Time{}.UnixMicro())
 	}
 	return got == column+want
+}
+
+var trailingZeros = regexp.MustCompile(`(?:(\.\d*[1-9])|\.)0+Z$`)
+
+// equalInstantText formats the database's value, because the package time cannot parse a year of five digits.
+func equalInstantText(want, got string) bool {
+	micros, err := strconv.ParseInt(want, 10, 64)
+	if err != nil { // infinity
+		return strings.EqualFold(want, got)
+	}
+got = trailingZeros.ReplaceAllString(strings.TrimPrefix(got, "+"), "${1}Z")
+return got == time.UnixMicro(micros).UTC().Format(time.RFC3339Nano)
 }
 
 // intervalMicros reads an interval of ISO 8601. Its years and months have the lengths that PostgreSQL gives them.

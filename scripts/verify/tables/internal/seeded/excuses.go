@@ -40,6 +40,12 @@ var (
 	columnName = regexp.MustCompile(`\b([ck]\d+|id|large)\b`)
 )
 
+// lacksDecimal reports whether JSON numbers meet a registered schema whose scale is outside its precision.
+func (p *Plan) lacksDecimal(of columnType) bool {
+	numbers := p.decimalFormat == "NUMERIC" && (p.Latest() || p.format == jsonSchema)
+	return numbers && (of.name == "numeric(5,-2)" || of.name == "numeric(3,5)")
+}
+
 // explains reports whether the plan gives a cause for an error. An ordinary value must not make an error row.
 func (t *Table) explains(reason string) bool {
 	if largeValueError.MatchString(reason) {
