@@ -1,12 +1,13 @@
 // Command tables checks Iceberg tables with Spark, PyIceberg and DuckDB.
 //
-// In the first two, the flights of the demo are produced as Avro in transactions. Some transactions abort, the schema
+// In two trials, the flights of the demo are produced as Avro in transactions. Some transactions abort, the schema
 // changes, a few records cannot be decoded, and leaders and the committer are killed. The engines must then return what
 // a read_committed consumer reads. The trial "built-in" uses the built-in catalog and a directory. The trial "external"
 // uses SeaweedFS as the store and the catalog, loses answers to commits, and lets PyIceberg rewrite the table.
 //
-// The next two use Iceberg's Java catalog. The trial "evolution" changes a table's types and partitioning. In the
-// trial "cdc", tables follow PostgreSQL through Debezium. These four trials have three brokers each.
+// Three trials use Iceberg's Java catalog. The trial "evolution" changes a table's types and partitioning. The trial
+// "snapshots" checks streaming reads, conflicts, expiry and a newer format version. In the trial "cdc", tables follow
+// PostgreSQL through Debezium. These five trials have three brokers each.
 //
 // The trials "postgres" and "mysql" generate tables, changes and connectors from seeds, on one broker. Each row must
 // equal the database's, or be an error row, or have its cause in the table's warning. With KEEP=1, the file seedN.txt

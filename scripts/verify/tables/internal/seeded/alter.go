@@ -75,10 +75,10 @@ func (t *Table) replace(of columnType) string {
 func (t *Table) widenValue() string { return t.widen(t.values) }
 
 func (t *Table) widenKey() string {
-if slices.ContainsFunc(t.keys, t.plan.hidesScale) {
-return ""
-}
-return t.widen(t.keys)
+	if slices.ContainsFunc(t.keys, t.plan.hidesScale) {
+		return ""
+	}
+	return t.widen(t.keys)
 }
 
 // widen changes the first of the columns that has a wider type, if there is one.

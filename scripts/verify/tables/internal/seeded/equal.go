@@ -8,7 +8,7 @@ import (
 	"math"
 	"math/big"
 	"reflect"
-"regexp"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -201,7 +201,7 @@ func equalDocument(want string, got any) bool {
 // equalTime follows the reference's section "Kafka Connect and Debezium".
 func (p *Plan) equalTime(k kind, want string, got any) bool {
 	if of, value := split(got); of == "text" && k == instant && p.format == protobuf {
-return equalInstantText(want, value)
+		return equalInstantText(want, value)
 	}
 	column, unit := "timestamp:", time.Microsecond
 	switch {
@@ -227,8 +227,8 @@ func equalInstantText(want, got string) bool {
 	if err != nil { // infinity
 		return strings.EqualFold(want, got)
 	}
-got = trailingZeros.ReplaceAllString(strings.TrimPrefix(got, "+"), "${1}Z")
-return got == time.UnixMicro(micros).UTC().Format(time.RFC3339Nano)
+	got = trailingZeros.ReplaceAllString(strings.TrimPrefix(got, "+"), "${1}Z")
+	return got == time.UnixMicro(micros).UTC().Format(time.RFC3339Nano)
 }
 
 // intervalMicros reads an interval of ISO 8601. Its years and months have the lengths that PostgreSQL gives them.

@@ -16,6 +16,8 @@ func (t *Table) excuse(warning, tag string) string {
 	}{
 		{"have the same key", t.Partitions > 1 && slices.ContainsFunc(t.keys, t.hasSpellings)},
 		{"a truncation has removed only the rows of its own partition", t.Partitions > 1 && version <= t.truncatedAt},
+		{"timestamps or JSON in several spellings",
+			t.plan.format == protobuf && slices.ContainsFunc(t.keys, t.hasSpellings)},
 		{"the schema of the keys has changed", slices.ContainsFunc(t.keys, t.isRetyped)},
 	}
 	_, doubt, _ := strings.Cut(warning, "rows may be out of date")
@@ -29,9 +31,10 @@ func (t *Table) excuse(warning, tag string) string {
 
 func (t *Table) isRetyped(c column) bool { return slices.Contains(t.retyped, c.name) }
 
-// hasSpellings reports whether the records of one key can have different bytes because of this column.
+// hasSpellings reports whether the records of one key can have different bytes because of this column. A
+// floating-point number has two zeros.
 func (t *Table) hasSpellings(c column) bool {
-	return t.isRetyped(c) || slices.Contains([]kind{instant, zonedClock, document}, c.of.kind)
+	return t.isRetyped(c) || slices.Contains([]kind{instant, zonedClock, document, single, double}, c.of.kind)
 }
 
 var (

@@ -81,7 +81,9 @@ func (t *Table) keepKeysInline() (sql string) {
 }
 
 // hidesScale reports whether a column is sent as a plain string, so that a new scale makes its keys other keys.
-func (p *Plan) hidesScale(c column) bool { return c.of.kind == decimal && p.modes[decimalMode] == "string" }
+func (p *Plan) hidesScale(c column) bool {
+	return c.of.kind == decimal && p.modes[decimalMode] == "string"
+}
 
 // sendsTruncations is false with ExtractNewRecordState, which drops them.
 func (p *Plan) sendsTruncations() bool { return p.unwrap == "" }
