@@ -205,6 +205,11 @@ func TestAnUpsertTableSaysWhatItCannotKnow(t *testing.T) {
 			w.put(0, "a")
 			w.logs[0].Trim(2)
 		}, "deleted before the table had them", []string{"a v=1"}},
+		"a gap besides added partitions": {func(w *world) {
+			w.put(0, "a")
+			w.logs[0].Trim(2)
+			w.grow()
+		}, "for each partition; also, records were deleted", []string{"a v=1"}},
 		"a compacted tombstone": {func(w *world) {
 			w.put(0, "a")
 			w.logs[0].Compact(func(record.Offset) bool { return true })

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/internal/tables/convert"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/datafile"
@@ -95,8 +96,15 @@ func (u *upsertProgress) keysComparable() bool {
 // doubt says why an upsert table may have rows that are not the latest of their keys, or returns "". It names no key,
 // because its reader may have no permission to read the topic.
 func (p *progress) doubt(partitions int) string {
+	if p.Upsert == nil {
+		return ""
+	}
+	causes := []string{p.orderDoubt(partitions), p.Upsert.keyDoubt(), p.lossDoubt()}
+	return strings.Join(slices.DeleteFunc(causes, func(cause string) bool { return cause == "" }), "; also, ")
+}
+
+func (p *progress) orderDoubt(partitions int) string {
 	switch u := p.Upsert; {
-	case u == nil:
 	case u.Conflict != nil:
 		a, b := u.Conflict[0], u.Conflict[1]
 		return fmt.Sprintf("offset %d of partition %d and offset %d of partition %d have the same key, so their "+
@@ -105,8 +113,12 @@ func (p *progress) doubt(partitions int) string {
 	case partitions > u.Partitions && p.hasRecords():
 		return fmt.Sprintf("the topic has grown from %d to %d partitions, so the order of a key's records is unknown "+
 			"if the key has moved; such a key keeps a row for each partition", u.Partitions, partitions)
-	case u.keyDoubt() != "":
-		return u.keyDoubt()
+	}
+	return ""
+}
+
+func (p *progress) lossDoubt() string {
+	switch u := p.Upsert; {
 	case u.PartlyTruncated:
 		return "a truncation has removed only the rows of its own partition, because its order in the others is unknown"
 	case p.Missed > 0:
