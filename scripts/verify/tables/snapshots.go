@@ -91,10 +91,11 @@ func (s snapshotTrial) expire(ctx context.Context) error {
 
 // upgrade follows the advice of a table that has stopped at format version 3.
 func (s snapshotTrial) upgrade(ctx context.Context) error {
-	if _, err := s.spark.query(ctx, "ALTER TABLE %s SET TBLPROPERTIES ('format-version'='3')", historyTable); err != nil {
+	_, err := s.spark.query(ctx, "ALTER TABLE %s SET TBLPROPERTIES ('format-version'='3')", historyTable)
+	if err != nil {
 		return err
 	}
-	err := s.commitRecords(ctx, "f=1")
+	err = s.commitRecords(ctx, "f=1")
 	if err == nil || !strings.Contains(err.Error(), "its version is 3") {
 		return errors.Join(errors.New("the table has not stopped at format version 3"), err)
 	}
