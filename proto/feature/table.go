@@ -262,6 +262,9 @@ const (
 
 	// OffsetRetention: a commit may ask that its group's offsets be kept for longer than the brokers' retention.
 	OffsetRetention Level = 12
+
+	// TableKeyIDs: new upsert tables compare decoded keys, in a column that older brokers would not fill.
+	TableKeyIDs Level = 12
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.

@@ -58,7 +58,7 @@ type Source struct {
 	Settings settings.Table
 	// Columns is set from feature.TableColumns on.
 	Columns bool
-	// KeyIDs is set from feature level 12 on. It allows flotilla.key_id, and the member keys of the progress.
+	// KeyIDs is set from feature.TableKeyIDs on. It allows flotilla.key_id, and the member keys of the progress.
 	KeyIDs bool
 	// Reconversion is the ID of an unfinished request to convert the error rows again, or empty.
 	Reconversion string

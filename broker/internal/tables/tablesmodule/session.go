@@ -99,7 +99,7 @@ func (s *session) LocalSource() (commit.Source, error) {
 	source := commit.Source{ClusterID: v.clusterID, Topic: v.name, TopicID: v.topic.ID,
 		Settings: settings.Of(v.topic.Settings), TableUUID: v.table.TableUUID, Inherits: v.inherits,
 		Replaces: v.table.FromStart, Start: v.table.Start, Columns: s.m.route.Metadata.Level() >= feature.TableColumns,
-		KeyIDs: s.m.route.Metadata.Level() > feature.TableUpserts}
+		KeyIDs: s.m.route.Metadata.Level() >= feature.TableKeyIDs}
 	if r := v.table.Reconversion; r.Running() {
 		source.Reconversion = r.ID
 	}
