@@ -75,6 +75,10 @@ func newConn(t *Transport, nc net.Conn, br *bufio.Reader, peer raft.ServerAddres
 		loads: window{maxCount: 1 << 30, maxBytes: cmp.Or(t.cfg.MaxSendBytes, loadBytes)},
 		wake:  make(chan struct{}, 1), done: make(chan struct{}),
 		pending: map[uint64]*call{}, serving: map[uint64]func(){}}
+	if dialled && p.live() { // small calls, in contrast, should overtake large ones
+		c.out.keepOrder()
+		c.loads.keepOrder()
+	}
 	c.lastRead.Store(int64(t.now()))
 	c.beats = newBatch(c)
 	c.lazy = time.AfterFunc(time.Hour, c.wakeUp)
@@ -210,7 +214,7 @@ func (c *conn) writeBatch(w *batchWriter) bool {
 		return false
 	}
 	c.lastWrite.Store(int64(c.t.now()))
-	_ = c.nc.SetWriteDeadline(time.Now().Add(c.t.cfg.WriteTimeout + transit(int64(size))))
+	_ = c.nc.SetWriteDeadline(time.Now().Add(c.t.cfg.WriteTimeout + c.transit(int64(size))))
 	err := w.write(c.nc, frames)
 	for _, f := range frames {
 		f.release()

@@ -251,11 +251,11 @@ func (g *Group) AppendEntries(
 func (g *Group) appendOnce(
 	id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
-	args.Entries = args.Entries[:fitting(args.Entries, g.t.cfg.MaxAppendBytes)]
 	c, err := g.liveConn(target)
 	if err != nil {
 		return err
 	}
+	args.Entries = args.Entries[:fitting(args.Entries, c.appendLimit())]
 	sent := g.newSentAppend(id, args)
 	cl, err := g.sendEntries(c, sent, args, newCall(kindAppendReply, resp), false, g.closed)
 	if err != nil {
@@ -338,7 +338,7 @@ func (g *Group) sendEntries(c *conn, sent sentAppend, args *raft.AppendEntriesRe
 		return nil, err
 	}
 	defer release()
-	timeout := g.t.cfg.AppendTimeout + transit(c.out.held()+entryBytes(args.Entries))
+	timeout := g.t.cfg.AppendTimeout + c.transit(c.out.held()+c.out.waiting.Load()+entryBytes(args.Entries))
 	return g.sendRequest(c, cl, timeout, func(id uint64) (*frame, error) {
 		f, err := encodeAppend(header{flags: flags, id: id, group: g.id, target: serverHash(server)}, args, g.opts.PayloadSum)
 		if err == nil && f.size-headerSize > g.t.cfg.MaxFrameBytes {

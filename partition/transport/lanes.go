@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"math/bits"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -15,7 +16,7 @@ import (
 // and get one. Each lane has an equal part of the peer's limit of queued bytes, so a blocked lane stops no other.
 const (
 	lanesMax = 16
-	// laneBytesMin is the smallest part of MaxSendBytes for a lane. One frame on each lane may exceed the part.
+	// laneBytesMin is the smallest part of MaxSendBytes for a lane. A single entry may exceed the part.
 	laneBytesMin = 1 << 20
 	// purposeLanes plus n is the purpose of lane n, from 1 on. The number is the protocol's.
 	purposeLanes purpose = 128
@@ -70,4 +71,15 @@ func (c *conn) joinLanes(wanted uint8) {
 	c.lanes = max(1, min(c.t.cfg.DataConnections, int(wanted), int(c.out.maxBytes/laneBytesMin)))
 	c.out.maxBytes /= int64(c.lanes)
 	c.loads.maxBytes /= int64(c.lanes)
+}
+
+// appendLimit is how many bytes of entries one frame may have, unless it has only one entry.
+func (c *conn) appendLimit() int {
+	return min(c.t.cfg.MaxAppendBytes, max(int(c.out.maxBytes), laneBytesMin))
+}
+
+// transit is how long bytes take on the slowest link, while each other lane sends as much, up to its part.
+func (c *conn) transit(bytes int64) time.Duration {
+	others := int64(max(c.lanes-1, 0))
+	return transit(bytes + others*min(bytes, c.out.maxBytes))
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -144,5 +145,58 @@ func TestLanesDivideTheLimitAndFailAlone(t *testing.T) {
 	lanes[1].fail(ErrTimeout)
 	if err := lanes[0].failure(); err != nil || a.Gone("2") {
 		t.Errorf("the other lane: %v, and the peer is gone: %v", err, a.Gone("2"))
+	}
+}
+
+func TestAppendsFitTheirLane(t *testing.T) {
+	f := newFleet(t)
+	a, b := f.start("1", withLanes(16)), f.start("2", withLanes(16))
+	leader, follower := f.group(a, 1, GroupOptions{}), f.group(b, 1, GroupOptions{})
+	request := func() *raft.AppendEntriesRequest {
+		r := entry(0, 400<<10)
+		for i := range uint64(5) {
+			r.Entries = append(r.Entries, entry(i+1, 400<<10).Entries...)
+		}
+		return r
+	}
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for received := 0; received < 2+6; {
+			rpc := <-follower.Consumer()
+			n := len(rpc.Command.(*raft.AppendEntriesRequest).Entries)
+			if n != 2 {
+				t.Errorf("a frame has %d entries of 400 KiB, on a lane of 1 MiB", n)
+			}
+			received += n
+			rpc.Respond(success, nil)
+		}
+	})
+	if err := leader.AppendEntries("2", "2", request(), &raft.AppendEntriesResponse{}); err != nil {
+		t.Fatal(err)
+	}
+	p, err := leader.AppendEntriesPipeline("2", "2")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Close()
+	if _, err := p.AppendEntries(request(), &raft.AppendEntriesResponse{}); err != nil {
+		t.Fatal(err)
+	}
+	within(t, "the appends", wg.Wait)
+}
+
+func TestDeadlinesAllowForTheOtherLanes(t *testing.T) {
+	for _, c := range []struct {
+		lanes int
+		bytes int64
+		want  time.Duration
+	}{
+		{0, 1 << 20, time.Second}, {1, 1 << 20, time.Second},
+		{16, 64 << 10, time.Second}, {16, 1 << 20, 16 * time.Second}, {16, 32 << 20, 47 * time.Second},
+	} {
+		lane := &conn{lanes: c.lanes, out: window{maxBytes: 1 << 20}}
+		if got := lane.transit(c.bytes); got != c.want {
+			t.Errorf("%+v: %v", c, got)
+		}
 	}
 }

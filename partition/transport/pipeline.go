@@ -94,7 +94,7 @@ type part struct {
 }
 
 // AppendEntries implements raft.AppendPipeline. It waits while the window is full. args is not changed; when it is
-// larger than MaxAppendBytes it travels in parts. It must not be called by two goroutines at a time; raft does not.
+// larger than appendLimit it travels in parts. It must not be called by two goroutines at a time; raft does not.
 func (p *pipeline) AppendEntries(
 	args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) (raft.AppendFuture, error) {
@@ -130,7 +130,7 @@ func (p *pipeline) awaitAnswers() {
 
 // sendParts sends a future's request, in as many parts as it needs.
 func (p *pipeline) sendParts(f *appendFuture) error {
-	limit := p.g.t.cfg.MaxAppendBytes
+	limit := p.c.appendLimit()
 	if fitting(f.args.Entries, limit) == len(f.args.Entries) {
 		f.whole = part{f: f, last: true}
 		return p.send(&f.whole, f.args)
