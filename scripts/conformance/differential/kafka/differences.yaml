@@ -81,7 +81,7 @@
   flotilla: >-
     Timeouts, delivery limits, `segment.bytes` and some ignored settings have wider ranges, and `compression.type` can
     be `none`. `NaN` is refused, and a negative size reads -1.
-  reason: Other protocols share these settings, and released values stay valid.
+  reason: Other protocols share these settings, and existing configurations may use the wider ranges.
 
 - id: own-settings
   page: kafka.md
@@ -211,7 +211,7 @@
   flotilla: >-
     -2 commits the log start offset, and other values delete the committed offset. In a transaction, all get
     `INVALID_REQUEST`.
-  reason: Released versions give -1 and -2 these meanings, so a tool that resets a group with them keeps working.
+  reason: Tools may rely on -1 and -2 to reset a group.
   clients: TestNegativeOffsets
 
 - id: offset-retention
@@ -536,7 +536,7 @@
   subject: An empty or zero value where null is meant, as in an instance ID or the assignment of new partitions
   real: Some requests refuse it, or take it for a name.
   flotilla: It counts as absent.
-  reason: Such a value has no other use, and released versions accept it.
+  reason: Such a value has no other use, and applications may rely on it.
 
 - id: two-credentials
   page: kafka.md

@@ -106,7 +106,7 @@
   flotilla: Each message counts.
   reason: >-
     Skipping N messages never drops more than N, so skipping the reported backlog needs the same
-    unit. Released versions report it in messages.
+    unit. Dashboards may rely on a backlog in messages.
   clients: positions/counting-batches
 
 - id: delayed-count
@@ -122,7 +122,7 @@
   real: The deduplication status, the access mode and the active consumer are empty.
   flotilla: They are those of the last partition.
   reason: >-
-    Pulsar leaves these fields out when it adds up the partitions. Released versions of Flotilla report
+    Pulsar leaves these fields out when it adds up the partitions. Tools written for Flotilla may read
     them.
 
 - id: default-retention
@@ -145,7 +145,7 @@
   subject: Resetting a partitioned topic's subscription to the earliest or latest message ID
   real: The status is 405.
   flotilla: All partitions are reset.
-  reason: Released versions of Flotilla accept the request, and these two IDs mean the same in each partition.
+  reason: Tools written for Flotilla may send the request, and these two IDs mean the same in each partition.
 
 - id: server-errors
   page: pulsar-admin.md
