@@ -101,6 +101,13 @@ func (b *Broker) observeCluster(s *metrics.State) {
 	s.MetadataWithoutQuorum = b.lacksMetadataQuorum()
 }
 
+// lagPauseMax bounds how long the metrics and the history repeat a sample of the lag. A sample also takes long when it
+// only waits for a frozen leader or for the CPU, and that is when groups fall behind.
+const lagPauseMax = 30 * time.Second
+
+// lagPause returns the pause after a sample of the lag. Up to lagPauseMax, sampling takes a hundredth of the time.
+func lagPause(took time.Duration) time.Duration { return min(99*took, lagPauseMax) }
+
 // remember keeps the history of this broker, and looks after the lag of the groups that it coordinates.
 func (b *Broker) remember() {
 	tick := time.NewTicker(api.HistoryStep)
@@ -115,8 +122,7 @@ func (b *Broker) remember() {
 				lags[i].Measured = began
 			}
 			b.lags.Store(&lags)
-			// However many groups there are, this takes a hundredth of the time at most.
-			nextLags = began.Add(100 * time.Since(began))
+			nextLags = time.Now().Add(lagPause(time.Since(began)))
 		}
 		disk := metrics.Disk{Free: -1, Total: -1}
 		if n, err := b.cfg.Seams.PartitionFS.FreeBytes(b.cfg.DataDir); err == nil {

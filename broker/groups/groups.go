@@ -15,6 +15,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -23,6 +24,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/group"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/metrics"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/broker/service"
 	"github.com/flotilla-log/flotilla/partition/wallclock"
@@ -58,6 +60,8 @@ type Groups struct {
 	route *route.Router
 	cfg   Config
 	log   hclog.Logger
+	// lastLags is a copy of the last result of Lags.
+	lastLags atomic.Pointer[[]metrics.Lag]
 }
 
 var (
@@ -66,7 +70,9 @@ var (
 )
 
 // New returns Groups. Other brokers get answers from Serve on.
-func New(r *route.Router, cfg Config) *Groups { return &Groups{r, cfg, r.Logger.Named("groups")} }
+func New(r *route.Router, cfg Config) *Groups {
+	return &Groups{route: r, cfg: cfg, log: r.Logger.Named("groups")}
+}
 
 // Serve answers other brokers from now on.
 func (g *Groups) Serve() { methodAdmin.Handle(g.route.Peers, route.Coded(g.route, g.onAdmin)) }

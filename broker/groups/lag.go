@@ -14,7 +14,7 @@ import (
 )
 
 // Lags is how far the groups are behind that this broker coordinates: those that are furthest behind, if there are
-// too many. Partitions whose leaders do not answer are left out.
+// too many. Where a leader does not answer, the previous call supplies a lower bound.
 func (g *Groups) Lags(ctx context.Context) []metrics.Lag {
 	var offsets []api.GroupOffset
 	var groups []string // of the offsets
@@ -32,14 +32,44 @@ func (g *Groups) Lags(ctx context.Context) []metrics.Lag {
 			groups = append(groups, slices.Repeat([]string{s.Group}, len(d.Offsets))...)
 		}
 	}
+	previous := g.lastLags.Swap(nil)
 	if len(offsets) == 0 {
 		return nil
 	}
 	g.fillLag(ctx, offsets)
 	sums, parts := sumLags(groups, offsets)
 	g.addUncommitted(ctx, sums, parts)
+	if previous != nil {
+		s := g.route.Metadata.Latest()
+		deleted := func(l metrics.Lag) bool { return s.Topic(l.Topic) == nil }
+		keepKnownLag(sums, parts, slices.DeleteFunc(*previous, deleted))
+	}
 	slices.SortStableFunc(sums, func(x, y metrics.Lag) int { return cmp.Compare(y.Records, x.Records) })
-	return sums[:min(len(sums), metrics.LagsMax)]
+	sums = sums[:min(len(sums), metrics.LagsMax)]
+	kept := slices.Clone(sums)
+	g.lastLags.Store(&kept)
+	return sums
+}
+
+// keepKnownLag keeps a group from appearing to have caught up because a leader did not answer. Such a group still lags
+// by its previous lag, less what it has committed since. runs has the entries of each sum.
+func keepKnownLag(sums []metrics.Lag, runs [][]api.GroupOffset, previous []metrics.Lag) {
+	type key struct{ group, topic string }
+	byKey := make(map[key]metrics.Lag, len(previous))
+	for _, l := range previous {
+		byKey[key{l.Group, l.Topic}] = l
+	}
+	for i := range sums {
+		now := &sums[i]
+		before := byKey[key{now.Group, now.Topic}]
+		advance := max(now.Committed-before.Committed, 0)
+		if slices.ContainsFunc(runs[i], func(o api.GroupOffset) bool { return o.Lag < 0 }) {
+			now.Records = max(now.Records, before.Records-advance)
+		}
+		if advance == 0 && slices.ContainsFunc(runs[i], func(o api.GroupOffset) bool { return o.LagTime < 0 }) {
+			now.Time = max(now.Time, before.Time)
+		}
+	}
 }
 
 // sumLags sums each run of offsets that have the same group and topic, and also returns those runs.
