@@ -247,7 +247,7 @@ func (p *tab) queues(c *cluster) {
 	p.click("Create")
 	p.sees("The queue is empty")
 	c.topic("mails.dead", "is there", func(d kadm.TopicDetail) bool { return d.Err == nil })
-	c.produce("mails", &kgo.Record{Value: []byte(markup("message"))})
+	c.produce("mails", &kgo.Record{Key: []byte(strings.Repeat("0", 32)), Value: []byte(markup("message"))})
 	p.sees("1 ready", markup("message"))
 
 	worker, err := client.New(c.Addrs(), client.WithClientID(markup("worker")))
@@ -260,15 +260,20 @@ func (p *tab) queues(c *cluster) {
 		c.t.Fatal(err)
 	}
 	p.sees(markup("worker") + " at 127.0.0.1 holds the lock for")
-	if err := taken[0].Reject(ctx, "no such address"); err != nil {
+	if err := taken[0].Reject(ctx, "no such address: "+strings.Repeat("x", 60)); err != nil {
 		c.t.Fatal(err)
 	}
 	p.sees("1 dead letter", "mails.dead")
 	p.click("mails.dead")
+	p.sees("Redrive all")
+	p.do("changing the window", chromedp.EmulateViewport(1200, 860))
+	p.until("the table of dead letters fits", `messages.scrollWidth == messages.clientWidth`)
+	p.snapshot("dead-letters")
 	p.click("Redrive")
 	p.sees("Redrives 1 message of queue mails.dead")
 	p.click("Redrive")
 	p.sees("0 ready")
+	p.do("restoring the window", chromedp.ResetViewport())
 	ends, err := c.admin.ListEndOffsets(ctx, "mails")
 	if end, _ := ends.Lookup("mails", 0); err != nil || end.Offset != 2 {
 		c.t.Errorf("a Kafka client sees that mails ends at %+v, %v", end, err)
@@ -403,7 +408,7 @@ func (p *tab) death(c *cluster) {
 	})()`)
 	killed := time.Now()
 	c.Kill(2)
-	p.sees("Broker 3 is unreachable.", "Restart it with its data directory")
+	p.sees("Broker 3 is unreachable.", "If it is down, start it with its data directory")
 	took := time.UnixMilli(int64(ask[float64](p, `window.seen`))).Sub(killed)
 	if p.t.Logf("the page told of the broker's death after %v", took.Round(time.Millisecond)); *within > 0 &&
 		took > *within {

@@ -139,6 +139,14 @@ func isSetAside(st *api.ClusterStatus, id api.BrokerID) bool {
 	})
 }
 
+// remedies has the advice of 'flotilla cluster status' for an absent broker. That command probes a failed broker to
+// tell a frozen process from a dead one. The status alone does not say which it is, so the console names both.
+var remedies = map[api.BrokerState]string{
+	api.BrokerLeft: "Start it with its data directory.",
+	api.BrokerFailed: "Check its host and its network. If it is frozen, resume or restart its process. " +
+		"If it is down, start it with its data directory.",
+}
+
 // explain puts a cluster's problems into words that say what to do.
 func explain(st *api.ClusterStatus) (troubles, notes []trouble) {
 	var away []string
@@ -149,9 +157,9 @@ func explain(st *api.ClusterStatus) (troubles, notes []trouble) {
 			away = append(away, id)
 			troubles = append(troubles, trouble{
 				What: fmt.Sprintf("Broker %d is %s.", b.ID, brokerStates[b.State]),
-				Next: fmt.Sprintf("Restart it with its data directory and it catches up automatically. If the machine is "+
-					"lost, its %s will be rebuilt after --replace-after, provided that enough brokers remain.",
-					plural(b.Replicas, "replica")),
+				Next: fmt.Sprintf("%s It catches up automatically. If the machine is lost, its %s will be rebuilt "+
+					"after --replace-after, provided that enough brokers remain.",
+					remedies[b.State], plural(b.Replicas, "replica")),
 			})
 		case api.BrokerDraining:
 			left := plural(b.Replicas, "replica")

@@ -102,6 +102,18 @@ func TestTroublesAreExplained(t *testing.T) {
 	}
 }
 
+// The process of a failed broker may still exist. That of a broker that has left does not.
+func TestAdviceForAbsentBrokers(t *testing.T) {
+	for state, mayBeFrozen := range map[api.BrokerState]bool{api.BrokerFailed: true, api.BrokerLeft: false} {
+		troubles, _ := explain(&api.ClusterStatus{Brokers: []api.BrokerStatus{{ID: 2, State: state}}})
+		next := strings.ToLower(troubles[0].Next)
+		if strings.Contains(next, "resume or restart its process") != mayBeFrozen ||
+			!strings.Contains(next, "start it with its data directory") {
+			t.Errorf("%+v", troubles[0])
+		}
+	}
+}
+
 func TestChartsFit(t *testing.T) {
 	for _, n := range []int{0, 1, 2, 59, 60, 61, 180, 719, api.HistoryPoints} {
 		points := make([]int64, n)
