@@ -64,7 +64,7 @@ func (s *site) access(p *tab) {
 	own.snapshot("refused")
 	own.follow("Why is this denied?")
 	own.sees("Denied for User:grace", "--operation describe --cluster")
-	own.heard() // the browser has reported the status of the refusal
+	own.awaitRefusal()
 	own.followAt("//header" + control("Log out"))
 	own.sees("Password")
 

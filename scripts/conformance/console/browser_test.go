@@ -113,6 +113,18 @@ func (p *tab) heard() []string {
 	return list
 }
 
+// awaitRefusal waits until the browser reports a refused request, and forgets the report. It can arrive after the page
+// has the answer.
+func (p *tab) awaitRefusal() {
+	p.t.Helper()
+	eventually(p.t, "the browser reports the refusal", func() error {
+		if !strings.Contains(strings.Join(p.heard(), "\n"), "status of 4") {
+			return errors.New("there is no such report")
+		}
+		return nil
+	})
+}
+
 // do runs actions within a bound, and fails the test if they do not succeed.
 func (p *tab) do(what string, actions ...chromedp.Action[chromedp.Void]) {
 	p.t.Helper()

@@ -311,7 +311,7 @@ func (p *tab) strangers(c *cluster) {
 	})
 	p.do("clicking there", chromedp.Click(chromedp.CSS(`button`)))
 	p.sees("cross-origin request")
-	p.heard() // the browser has said that it was refused
+	p.awaitRefusal()
 	if list, err := c.admin.ListTopics(c.t.Context(), "foreign"); err != nil || list["foreign"].Err == nil {
 		p.t.Errorf("another site has created a topic: %+v, %v", list, err)
 	}

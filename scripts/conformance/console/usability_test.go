@@ -106,7 +106,7 @@ func (s *site) readOnly(*tab) {
 	ask[bool](p, `!void fetch("/do", {method: "POST",
 		body: new URLSearchParams({action: "create-topic", topic: "forbidden"})}).then((r) => window.answer = r.status)`)
 	p.until("a confirmation is refused", `window.answer == 405`)
-	p.heard() // the browser has reported that status
+	p.awaitRefusal()
 	if _, err := s.admin.DescribeTopic(s.ctx, "forbidden"); err == nil {
 		s.t.Error("the read-only console has created a topic")
 	}
