@@ -120,3 +120,24 @@ func (r *Replica) Age(offset record.Offset) (time.Duration, error) {
 	}
 	return max(0, r.cfg.Now().Sub(at)), nil
 }
+
+// BacklogAge is the Age of the first record that a consumer at an offset has yet to read, or 0 without one. It skips
+// the transaction markers of the local log, because a consumer that commits each record stays before the last marker.
+func (r *Replica) BacklogAge(offset record.Offset) (time.Duration, error) {
+	if err := r.serves(); err != nil {
+		return -1, err
+	}
+	start, end := r.Bounds()
+	offset = r.Gaps().Pass(max(offset, start))
+	if offset >= end || offset < r.LocalStart() {
+		return r.Age(offset)
+	}
+	at, found, err := r.log.RecordAppendedAt(offset, end)
+	switch {
+	case err == nil && !found:
+		return 0, nil
+	case err != nil || at.IsZero():
+		return -1, r.readErrorOrNil(offset, err)
+	}
+	return max(0, r.cfg.Now().Sub(at)), nil
+}

@@ -85,7 +85,7 @@ func (o *Object) MaxTimestampBatch(r io.ReaderAt, from, limit record.Offset) (ba
 
 // AppendedAt is Log.AppendedAt within the object.
 func (o *Object) AppendedAt(r io.ReaderAt, offset record.Offset) (time.Time, error) {
-	at, _, err := o.search(r, offset, o.seg.next).appendedAt()
+	at, _, err := o.search(r, offset, o.seg.next).appendedAt(0)
 	return at, err
 }
 

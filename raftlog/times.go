@@ -58,18 +58,30 @@ func (l *Log) MaxTimestampBatch(from, limit record.Offset) (batch []byte, ok boo
 // AppendedAt says when the batch that holds an offset below limit was appended, by the clock of its leader then. It is
 // the zero time if there is no such batch, or if its entry does not tell.
 func (l *Log) AppendedAt(offset, limit record.Offset) (at time.Time, err error) {
+	at, _, err = l.appendedAt(offset, limit, 0)
+	return at, err
+}
+
+// skippedMarkersMax bounds the work of RecordAppendedAt in a segment. Any further marker counts as a record.
+const skippedMarkersMax = 1000
+
+// RecordAppendedAt is AppendedAt for the first batch from an offset on that is no transaction marker.
+func (l *Log) RecordAppendedAt(offset, limit record.Offset) (at time.Time, found bool, err error) {
+	return l.appendedAt(offset, limit, skippedMarkersMax)
+}
+
+func (l *Log) appendedAt(offset, limit record.Offset, markers int) (at time.Time, found bool, err error) {
 	err = l.retryMoved(func() error {
-		at = time.Time{}
+		at, found = time.Time{}, false
 		for _, s := range l.overlapping(offset, limit, math.MinInt64) {
-			var found bool
-			at, found, err = l.search(s, offset, limit).appendedAt()
+			at, found, err = l.search(s, offset, limit).appendedAt(markers)
 			if found || err != nil {
 				return err
 			}
 		}
 		return nil
 	})
-	return at, l.readFailed(err)
+	return at, found, l.readFailed(err)
 }
 
 // timeSegment is a segment that may hold what a search by time wants.
@@ -126,9 +138,13 @@ func (s search) newest() (batch []byte, ts int64, err error) {
 	return batch, ts, err
 }
 
-// appendedAt finds when the first batch was appended.
-func (s search) appendedAt() (at time.Time, found bool, err error) {
+// appendedAt finds when the first batch was appended, after it has skipped up to a number of transaction markers.
+func (s search) appendedAt(markers int) (at time.Time, found bool, err error) {
 	err = s(inOrder, func(point) bool { return true }, func(f frame) bool {
+		if markers > 0 && f.batch.Attributes.IsControl() {
+			markers--
+			return false
+		}
 		at, found = f.header.time(), true
 		return true
 	})

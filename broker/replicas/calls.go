@@ -79,7 +79,7 @@ func (m *Manager) onAges(ctx context.Context, asked []AgeAsked) ([]time.Duration
 			continue
 		}
 		if r := h.Open(); r != nil {
-			if age, err := r.Age(a.Offset); err == nil {
+			if age, err := r.BacklogAge(a.Offset); err == nil {
 				out[i] = age
 			}
 		}

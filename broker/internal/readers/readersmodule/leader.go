@@ -202,7 +202,7 @@ func ageOf(log *partition.Replica, offset record.Offset, known map[record.Offset
 	ms, ok := known[offset]
 	if !ok {
 		ms = readers.Unknown
-		if age, err := log.Age(offset); err == nil && age >= 0 {
+		if age, err := log.BacklogAge(offset); err == nil && age >= 0 {
 			ms = age.Milliseconds()
 		}
 		known[offset] = ms
