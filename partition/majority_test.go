@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"sync"
@@ -66,6 +67,53 @@ func TestLeaderLosesWhatItHasServed(t *testing.T) {
 				c.ensureSame()
 			})
 		}
+	}
+}
+
+// A leader is deposed while its disk pauses. Its followers have committed a part of its unsynced entries, and they
+// replace the rest. Then all replicas lose their power, and the deposed leader is one of the first majority.
+func TestUnsyncedEntriesArePartlyReplaced(t *testing.T) {
+	for _, size := range []int{10, pipelineBytes} {
+		t.Run(fmt.Sprintf("%d bytes", size), func(t *testing.T) {
+			c := newCluster(t, 3)
+			c.fill(2, size)
+			c.waitReplicated()
+			deposed, followers := c.leader(), c.followers()
+			release := holdSyncs(t, deposed)
+			c.fill(3, size)
+			served := readAll(t, deposed.rep)
+
+			c.isolate(deposed)
+			outcome := make(chan error, 1)
+			deposed.rep.AppendAsync(t.Context(), AppendRequest{Batch: recordtest.Batch(2, size)},
+				func(_ AppendResult, err error) { outcome <- err })
+			c.eventually("the isolated leader has written a batch", func() bool {
+				return deposed.rep.log.NextOffset() == 7
+			})
+			elected := c.leader(followers...)
+			if _, err := elected.rep.Append(t.Context(), AppendRequest{Batch: recordtest.Batch(1, size)}); err != nil {
+				t.Fatal(err)
+			}
+			want := readAll(t, elected.rep)
+			if !bytes.HasPrefix(want, served) || len(records(t, elected.rep)) != 6 {
+				t.Fatal("the new leader does not have the five records that were served, and one of its own")
+			}
+
+			c.heal()
+			release()
+			if err := <-outcome; err == nil {
+				t.Error("the batch that only the deposed leader had was acknowledged")
+			}
+			c.ensureSame()
+			c.crashAll()
+			deposed.start()
+			followers[0].start()
+			if got := readAll(t, c.leader().rep); !slices.Equal(got, want) {
+				t.Fatalf("the %d bytes after the power failure differ from the %d before it", len(got), len(want))
+			}
+			followers[1].start()
+			c.ensureSame()
+		})
 	}
 }
 
