@@ -64,6 +64,13 @@ func anyMajority(name string, brokers int) Plan {
 	return p
 }
 
+// anyMajorityWith is anyMajority with a workload that copies committed records to an object store.
+func anyMajorityWith(name string, workload func(Plan) Plan) Plan {
+	p := workload(anyMajority(name, 3))
+	p.MustCheck = append(p.MustCheck, followerCommits, minorityPower)
+	return p
+}
+
 // addMajorityPower ends a plan with majorityPower, and gives each founder a replica.
 func (p *Plan) addMajorityPower(rng *rand.Rand) {
 	step := Step{At: p.Window, Fault: "majority-power", Victim: "leader:0", Amount: rng.IntN(p.Founders/2 + 1),

@@ -366,6 +366,8 @@ var scenarios = []Plan{
 	seeded(1, withPressure(onQueue("queue-pressure", working.Priorities, 30*milli))),
 	anyMajority("any-majority", 3),
 	anyMajority("any-majority-of-five", 5),
+	seeded(1, anyMajorityWith("any-majority-tiered", withTiering)),
+	seeded(1, anyMajorityWith("any-majority-backups", withBackups)),
 }
 
 // The disks of scenarios: syncs take a fraction of a millisecond, or several.
