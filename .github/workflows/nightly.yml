@@ -30,20 +30,23 @@ jobs:
           - { part: examples, minutes: 45, packages: iproute2 kcat mosquitto-clients, clients: true }
           - { part: upgrade, minutes: 60 }
           - { part: stall, minutes: 120 }
+          - { part: ordinary, minutes: 75, packages: iproute2 strace, clients: true, root: true }
+          - { part: overload, minutes: 45, root: true, cgroup: true }
+          - { part: noisy, minutes: 45, root: true, cgroup: true }
     env:
       PART: ${{ matrix.part }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
-          fetch-depth: 0 # the upgrade builds the last release from its commit
+          fetch-depth: 0 # two parts build the last release from its commit
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.26"
           check-latest: true
           cache-dependency-path: "**/go.sum"
       # The image has a C compiler, Java 17, Maven, Node.js and conda.
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         if: matrix.clients
         with:
           python-version: "3.11"
@@ -58,6 +61,12 @@ jobs:
       - name: Allow the user namespaces in which the examples and the tests of full disks run
         if: matrix.clients
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - name: Create the cgroup under which the brokers get their memory limits
+        if: matrix.cgroup
+        run: |
+          sudo mkdir /sys/fs/cgroup/flotilla
+          echo +memory | sudo tee /sys/fs/cgroup/flotilla/cgroup.subtree_control
+          echo CGROUP=/sys/fs/cgroup/flotilla >>"$GITHUB_ENV"
       - name: Run
         if: ${{ !matrix.root }}
         timeout-minutes: ${{ matrix.minutes }}
@@ -65,11 +74,11 @@ jobs:
       - name: Run as root
         if: matrix.root
         timeout-minutes: ${{ matrix.minutes }}
-        run: sudo env "PATH=$PATH" make "nightly-$PART"
+        run: sudo env "PATH=$PATH" "CGROUP=${CGROUP:-}" make "nightly-$PART"
       - name: Make the evidence readable
         if: failure() && matrix.root
         run: sudo chown -R "$USER" bin/nightly
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: nightly-${{ matrix.part }}
