@@ -1,2 +1,0 @@
-// Package tablesaccess tests that ACLs and tenants apply to Iceberg tables, in the REST catalog and in the gRPC API.
-package tablesaccess

@@ -1,2 +1,0 @@
-// Package e2e tests package amqp10 on running brokers.
-package e2e

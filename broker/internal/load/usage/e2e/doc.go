@@ -1,2 +1,0 @@
-// Package e2e tests package usage on running brokers.
-package e2e
