@@ -8,7 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
-// eligible lists the brokers that may get replicas, by ID: alive and not draining.
+// eligible lists the brokers that can build a replica now, by ID: alive and not draining.
 func (v View) eligible() []*metadata.Broker {
 	var out []*metadata.Broker
 	for _, b := range v.State.SortedBrokers() {
@@ -64,16 +64,24 @@ func loadOf(topics []*metadata.Topic) counts {
 }
 
 // Place chooses brokers for count new partitions of a topic that has the partitions of existing already (nil: a new
-// topic): alive, not draining, in distinct racks as far as there are racks, not full if there is a choice, balanced
+// topic): not draining, in distinct racks as far as there are racks, not full if there is a choice, balanced
 // first within the topic and then over all, in replicas and in preferred leaders. CodeInvalidReplicationFactor if there
 // are too few brokers. The result is for CreateTopic.Assignment or GrowTopic.Assignment.
 //
+// If fewer than rf brokers are alive, offline brokers get the remaining replicas. Those must be a minority, so that the
+// partition works at once, and none of them is the preferred leader.
+//
 // Nearly full brokers are avoided too, and busy ones as far as the topic stays evenly spread.
 func Place(v View, existing *metadata.Topic, count int32, rf int16) ([][]api.BrokerID, error) {
-	brokers := v.eligible()
+	brokers := slices.DeleteFunc(v.State.SortedBrokers(), func(b *metadata.Broker) bool { return b.Draining })
 	if rf < 1 || int(rf) > len(brokers) {
 		return nil, api.Errorf(api.CodeInvalidReplicationFactor,
-			"a replication factor of %d is not possible: %d brokers are alive and not draining", rf, len(brokers))
+			"a replication factor of %d is not possible: %d brokers are registered and not draining", rf, len(brokers))
+	}
+	if alive, needed := len(v.eligible()), metadata.Majority(int(rf)); alive < needed {
+		return nil, api.Errorf(api.CodeInvalidReplicationFactor,
+			"a replication factor of %d is not possible: %d brokers are alive and not draining, and a majority needs %d",
+			rf, alive, needed)
 	}
 	p := placer{View: v, brokers: brokers, all: countsOf(v.State.Indexed()), topic: newCounts(),
 		pairs: map[[2]api.BrokerID]int{}}
@@ -84,7 +92,7 @@ func Place(v View, existing *metadata.Topic, count int32, rf int16) ([][]api.Bro
 	for i := range out {
 		out[i] = p.place(int(rf))
 	}
-	balanceLeaders(out, p.topic.leaders, func(api.BrokerID) bool { return true })
+	balanceLeaders(out, p.topic.leaders, func(id api.BrokerID) bool { return v.Alive[id] })
 	return out, nil
 }
 
@@ -101,9 +109,10 @@ func (p *placer) place(rf int) []api.BrokerID {
 	for range rf {
 		chosen = append(chosen, p.next(chosen))
 	}
-	// The leader is the one of them that leads least.
+	// The leader is the live one of them that leads least.
 	first := slices.MinFunc(chosen, func(a, b *metadata.Broker) int {
-		return cmp.Or(cmp.Compare(p.topic.leaders[a.ID], p.topic.leaders[b.ID]),
+		return cmp.Or(lastIf(!p.Alive[a.ID])-lastIf(!p.Alive[b.ID]),
+			cmp.Compare(p.topic.leaders[a.ID], p.topic.leaders[b.ID]),
 			lastIf(p.Usage[a.ID].Busy)-lastIf(p.Usage[b.ID].Busy),
 			cmp.Compare(p.all.leaders[a.ID], p.all.leaders[b.ID]),
 			slices.Index(chosen, a)-slices.Index(chosen, b))
@@ -125,19 +134,19 @@ func (p *placer) place(rf int) []api.BrokerID {
 // next is the best broker to add to those chosen.
 func (p *placer) next(chosen []*metadata.Broker) *metadata.Broker {
 	var best *metadata.Broker
-	var bestRank [7]int
+	var bestRank [8]int
 	for _, b := range p.brokers {
 		if slices.Contains(chosen, b) {
 			continue
 		}
 		u := p.Usage[b.ID]
-		rank := [7]int{0, lastIf(p.Full[b.ID]), lastIf(u.NearlyFull), p.topic.replicas[b.ID], lastIf(u.Busy),
-			p.all.replicas[b.ID], 0}
+		rank := [8]int{lastIf(!p.Alive[b.ID]), 0, lastIf(p.Full[b.ID]), lastIf(u.NearlyFull), p.topic.replicas[b.ID],
+			lastIf(u.Busy), p.all.replicas[b.ID], 0}
 		for _, c := range chosen {
 			if c.Rack == b.Rack {
-				rank[0]++
+				rank[1]++
 			}
-			rank[6] += p.pairs[[2]api.BrokerID{b.ID, c.ID}]
+			rank[7] += p.pairs[[2]api.BrokerID{b.ID, c.ID}]
 		}
 		if best == nil || slices.Compare(rank[:], bestRank[:]) < 0 {
 			best, bestRank = b, rank

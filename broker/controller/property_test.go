@@ -154,6 +154,36 @@ func TestPlacementIsEven(t *testing.T) {
 	}
 }
 
+// Offline brokers get only the replicas that no live broker can take, never a majority, and no leadership.
+func TestPlacementWithBrokersOffline(t *testing.T) {
+	const brokers = 5
+	w := newWorld(t)
+	for i := range brokers {
+		w.broker(api.BrokerID(i), fmt.Sprint("rack", i/2))
+	}
+	for mask := range 1 << brokers {
+		v := w.view()
+		v.Alive = map[api.BrokerID]bool{}
+		for i := range brokers {
+			v.Alive[api.BrokerID(i)] = mask>>i&1 == 1
+		}
+		alive := len(v.eligible())
+		for rf := 1; rf <= brokers+1; rf++ {
+			lists, err := Place(v, nil, 7, int16(rf))
+			if possible := rf <= brokers && 2*alive > rf; possible != (err == nil) {
+				t.Fatalf("%d replicas with %v: %v", rf, v.Alive, err)
+			}
+			for _, list := range lists {
+				distinct := slices.Compact(slices.Sorted(slices.Values(list)))
+				live := slices.DeleteFunc(slices.Clone(list), func(id api.BrokerID) bool { return !v.Alive[id] })
+				if len(distinct) != rf || len(live) != min(rf, alive) || !v.Alive[list[0]] {
+					t.Fatalf("%d replicas with %v are on %v", rf, v.Alive, list)
+				}
+			}
+		}
+	}
+}
+
 // A topic that grows stays even.
 func TestGrowthIsEven(t *testing.T) {
 	r := seed.Rand(t)

@@ -95,7 +95,7 @@ func (ts *Topics) checkAssignment(topic string, first int, rf int16, assignment 
 			return api.Errorf(api.CodeInvalidReplicaAssignment,
 				"%s: %d brokers are named; all partitions must have equally many replicas, here %d", name, len(brokers), rf)
 		}
-		if err := ts.checkBrokers(name, brokers); err != nil {
+		if err := ts.checkBrokers(name, brokers, nil); err != nil {
 			return err
 		}
 	}
@@ -149,9 +149,11 @@ func checkDeadLetters(s *metadata.State, topic string, set map[string]string) er
 	return s.CheckDeadLetterCircle(topic, target)
 }
 
-// checkBrokers refuses brokers that no replica can be put on now: CodeInvalidReplicaAssignment.
-func (ts *Topics) checkBrokers(partition string, brokers []api.BrokerID) error {
+// checkBrokers refuses brokers that no replica can be put on now: CodeInvalidReplicaAssignment. A minority may be
+// offline, except for those in joining, which have to copy the partition's records.
+func (ts *Topics) checkBrokers(partition string, brokers, joining []api.BrokerID) error {
 	s := ts.route.Metadata.Latest()
+	var offline []api.BrokerID
 	for i, id := range brokers {
 		r := s.Brokers[id]
 		switch {
@@ -161,9 +163,16 @@ func (ts *Topics) checkBrokers(partition string, brokers []api.BrokerID) error {
 			return api.Errorf(api.CodeInvalidReplicaAssignment, "%s: broker %d is named twice", partition, id)
 		case r.Draining:
 			return api.Errorf(api.CodeInvalidReplicaAssignment, "%s: broker %d is being decommissioned", partition, id)
-		case !ts.route.Alive(id):
+		case ts.route.Alive(id):
+		case slices.Contains(joining, id):
 			return api.Errorf(api.CodeInvalidReplicaAssignment, "%s: broker %d is offline", partition, id)
+		default:
+			offline = append(offline, id)
 		}
+	}
+	if 2*len(offline) >= len(brokers) {
+		return api.Errorf(api.CodeInvalidReplicaAssignment,
+			"%s: a majority of the replicas must be online, and brokers %v are offline", partition, offline)
 	}
 	return nil
 }

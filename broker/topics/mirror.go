@@ -18,7 +18,7 @@ func (ts *Topics) PlanMirror(t *metadata.Topic, req api.CreateTopicRequest) (cmd
 			cmd.Grow.Inherit = true
 		}
 	} else if err = ts.checkNewTopic(&req); err == nil {
-		cmd.Create, err = ts.planTopic(req, metadata.KindData, false)
+		cmd.Create, err = ts.planTopic(ts.route.Context, req, metadata.KindData, false)
 	}
 	return cmd, ts.route.Error(err, nil)
 }

@@ -1,38 +1,34 @@
 package topics
 
 import (
-	"maps"
-	"slices"
+	"context"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/controller"
+	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
-// AllowOffline returns Topics that can create a topic while a minority of its replicas would be on offline brokers. It
-// is for clients that create topics in their normal work. The result is closed with ts.
-func (ts *Topics) AllowOffline() *Topics {
-	lenient := *ts
-	lenient.allowOffline = true
-	return &lenient
+// AllowOffline returns ts.
+//
+// Deprecated: All Topics can create a topic while a minority of its replicas would be on offline brokers.
+func (ts *Topics) AllowOffline() *Topics { return ts }
+
+// place chooses the brokers of a new topic. Clients do not retry a refusal, so it is made only on current metadata. A
+// broker that is cut off from the others returns a retriable error instead.
+func (ts *Topics) place(ctx context.Context, partitions int32, rf int16) ([][]api.BrokerID, error) {
+	if assignment, err := controller.Place(ts.cfg.View(), nil, partitions, rf); err == nil {
+		return assignment, nil
+	}
+	if _, err := ts.route.UpToDate(ctx); err != nil {
+		return nil, err
+	}
+	return controller.Place(ts.cfg.View(), nil, partitions, rf)
 }
 
-// place chooses the brokers of a new topic. It uses as few offline brokers as it can, and none as a preferred leader.
-func (ts *Topics) place(partitions int32, rf int16) ([][]api.BrokerID, error) {
-	view := ts.cfg.View()
-	assignment, refusal := controller.Place(view, nil, partitions, rf)
-	if refusal == nil || !ts.allowOffline {
-		return assignment, refusal
+// warnOfTwoReplicas writes to the log, because most protocols cannot attach a warning to a successful response.
+func (ts *Topics) warnOfTwoReplicas(created *metadata.CreateTopic) {
+	if created.ReplicationFactor == 2 {
+		ts.route.Logger.Warn("created a topic with two replicas, which is unavailable while either is down: use three",
+			"topic", created.Name)
 	}
-	offline := slices.DeleteFunc(slices.Sorted(maps.Keys(view.State.Brokers)), func(id api.BrokerID) bool {
-		return view.Alive[id] || view.State.Brokers[id].Draining
-	})
-	for n := 1; n <= len(offline) && 2*n < int(rf); n++ {
-		if assignment, err := controller.Place(view, nil, partitions, rf-int16(n)); err == nil {
-			for i := range assignment {
-				assignment[i] = slices.Concat(assignment[i], offline[:n])
-			}
-			return assignment, nil
-		}
-	}
-	return nil, refusal
 }

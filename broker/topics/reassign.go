@@ -55,7 +55,8 @@ func (ts *Topics) targetChange(p api.ReassignPartition) (metadata.TargetChange, 
 	if len(p.Replicas) == 0 {
 		return c, api.Errorf(api.CodeInvalidReplicaAssignment, "%s: the list of brokers is empty", found)
 	}
-	if err := ts.checkBrokers(found.String(), p.Replicas); err != nil {
+	joining := without(p.Replicas, metadata.BrokerIDs(found.Voters))
+	if err := ts.checkBrokers(found.String(), p.Replicas, joining); err != nil {
 		return c, err
 	}
 	if err := metadata.CheckTogether(s.Topic(p.Topic).Settings, len(p.Replicas)); err != nil {

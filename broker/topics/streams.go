@@ -18,8 +18,5 @@ func (ts *Topics) PlaceShards(ctx context.Context, t *metadata.Topic, count int3
 	if err := ts.route.Metadata.Latest().AdmitPartitions(t.Name, int(count)); err != nil {
 		return nil, err
 	}
-	if assignment, err := controller.Place(ts.cfg.View(), t, count, t.ReplicationFactor); err == nil {
-		return assignment, nil
-	}
-	return ts.AllowOffline().place(count, t.ReplicationFactor)
+	return controller.Place(ts.cfg.View(), t, count, t.ReplicationFactor)
 }

@@ -58,8 +58,6 @@ type Topics struct {
 	route    *route.Router
 	cfg      Config
 	troubles rounds.Doer[map[api.TopicPartition]string] // what keeps partitions from having a leader
-
-	allowOffline bool
 }
 
 var (
@@ -99,12 +97,14 @@ func (ts *Topics) CreateTopic(ctx context.Context, req api.CreateTopicRequest) (
 	if err := ts.route.Change(ctx, cmd); err != nil {
 		return api.TopicDescription{}, err
 	}
+	ts.warnOfTwoReplicas(cmd)
 	return ts.describeNew(ctx, req.Name)
 }
 
 // planNew checks a client's request for a topic, and makes its command.
 func (ts *Topics) planNew(ctx context.Context, req api.CreateTopicRequest) (*metadata.CreateTopic, error) {
-	if ts.route.Metadata.Latest().Topic(req.Name) != nil { // it may have been deleted
+	// The topic may have been deleted, and the brokers of an assignment may only seem to be offline.
+	if ts.route.Metadata.Latest().Topic(req.Name) != nil || req.Assignment != nil {
 		if _, err := ts.route.UpToDate(ctx); err != nil {
 			return nil, err
 		}
@@ -115,15 +115,18 @@ func (ts *Topics) planNew(ctx context.Context, req api.CreateTopicRequest) (*met
 	if err := checkTable(&metadata.Topic{}, &metadata.Topic{Name: req.Name, Settings: req.Settings}); err != nil {
 		return nil, err
 	}
-	cmd, err := ts.planTopic(req, metadata.KindData, false)
+	cmd, err := ts.planTopic(ctx, req, metadata.KindData, false)
 	return cmd, ts.route.Error(err, nil)
 }
 
 // CreateInternal makes a topic of Flotilla's own, and waits for its leaders.
 func (ts *Topics) CreateInternal(ctx context.Context, req api.CreateTopicRequest, kind metadata.Kind) error {
-	cmd, err := ts.planTopic(req, kind, true)
+	cmd, err := ts.planTopic(ctx, req, kind, true)
 	if err == nil {
 		_, err = ts.route.Metadata.Propose(ctx, cmd)
+	}
+	if err == nil {
+		ts.warnOfTwoReplicas(cmd)
 	}
 	if err == nil || api.CodeOf(err) == api.CodeTopicAlreadyExists {
 		ts.awaitLeaders(ctx, req.Name)
@@ -169,7 +172,7 @@ func (ts *Topics) findTroubles(ctx context.Context) (map[api.TopicPartition]stri
 
 // planTopic places the partitions.
 func (ts *Topics) planTopic(
-	req api.CreateTopicRequest, kind metadata.Kind, internal bool,
+	ctx context.Context, req api.CreateTopicRequest, kind metadata.Kind, internal bool,
 ) (*metadata.CreateTopic, error) {
 	if len(ts.route.Metadata.Latest().Brokers) == 0 {
 		return nil, api.Errorf(api.CodeControllerNotAvailable,
@@ -178,7 +181,7 @@ func (ts *Topics) planTopic(
 	assignment := req.Assignment
 	if assignment == nil {
 		var err error
-		if assignment, err = ts.place(req.Partitions, req.ReplicationFactor); err != nil {
+		if assignment, err = ts.place(ctx, req.Partitions, req.ReplicationFactor); err != nil {
 			return nil, err
 		}
 	}

@@ -71,5 +71,5 @@ type Host struct {
 // topic exists, the error has api.CodeTopicAlreadyExists.
 func (h *Host) CreateStateTopic(ctx context.Context, name string) error {
 	req := api.CreateTopicRequest{Name: name, Partitions: 1, ReplicationFactor: h.StateReplicas()}
-	return h.Topics.AllowOffline().CreateInternal(ctx, req, metadata.KindCoordinator)
+	return h.Topics.CreateInternal(ctx, req, metadata.KindCoordinator)
 }

@@ -54,7 +54,7 @@ func (m *Module) Open(h *module.Host) {
 	homes := &homes{}
 	m.topology = topology.New(h.Route, topology.Config{Homes: homes, MemoryLimit: h.Memory.Limit, Total: h.Memory.Total,
 		CreateRegistry: func(ctx context.Context) error { return h.CreateStateTopic(ctx, mq.RegistryTopic) },
-		Topics:         h.Topics.AllowOffline(), TopicSettings: durable.TopicSettings(h.MaxMessageBytes),
+		Topics:         h.Topics, TopicSettings: durable.TopicSettings(h.MaxMessageBytes),
 		Subscriptions: subscriptions{h.Queues, h}, Reach: h.Reach, MissedTTL: homes.missedTTL})
 	stores := durable.New(durable.Config{Route: h.Route, Directory: m.topology, DeadLetters: m,
 		Recover: m.topology.RecoverScheduler, Current: m.topology.IsCurrent})

@@ -47,7 +47,7 @@ func (m *Module) createTopic(ctx context.Context, name string) error {
 	if name == mqtt.StateTopic {
 		return m.host.CreateStateTopic(ctx, name)
 	}
-	_, err := m.host.Topics.AllowOffline().CreateTopic(ctx, api.CreateTopicRequest{Name: name, Partitions: 1})
+	_, err := m.host.Topics.CreateTopic(ctx, api.CreateTopicRequest{Name: name, Partitions: 1})
 	return err
 }
 
