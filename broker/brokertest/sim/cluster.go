@@ -163,7 +163,7 @@ func (n *Node) config(l *life) (broker.Config, error) {
 		CPULoad:          func() float64 { return 0 },
 
 		GRPCListener: grpcLn, PeerListener: peerLn, Gossip: port, Now: n.now, UnsecuredTenants: true,
-		DialPeer: func(ctx context.Context, _, addr string) (net.Conn, error) { return n.c.Net.Dial(ctx, n.IP, addr) },
+		DialPeer: n.c.Net.processOn(n.IP).dial,
 		FS:       &lifeFS{FS: l.faults, l: l}, PartitionFS: &lifeFS{FS: l.faults, l: l, slow: true},
 		MetadataStores: &metadata.Stores{Log: metadataLog{l}, Snapshots: metadataSnapshots{l}},
 		QueueOpenMax:   24, // so that messages that are due late wait in the log

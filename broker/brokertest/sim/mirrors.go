@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"net"
 	"strings"
 	"time"
 
@@ -63,9 +62,7 @@ func mirroredPartitions() []api.TopicPartition {
 
 // connectMirrors lets a broker be both the source and the target of mirrors.
 func (r *run) connectMirrors(n *Node, cfg *broker.Config) {
-	cfg.Seams.MirrorDial = func(ctx context.Context, _, addr string) (net.Conn, error) {
-		return r.c.Net.Dial(ctx, n.IP, addr)
-	}
+	cfg.Seams.MirrorDial = r.c.Net.processOn(n.IP).dial
 	addr := n.addr(kafkaPort)
 	if ln, err := r.c.Net.Listen(addr); err != nil {
 		r.problem("%v", err)

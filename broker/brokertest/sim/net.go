@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"hash/fnv"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -33,7 +34,8 @@ type linkState struct {
 // Locks: mu first, then a half's.
 type Network struct {
 	mu    sync.Mutex
-	rng   *rand.Rand
+	seed  uint64
+	rngs  map[link]*rand.Rand
 	min   time.Duration // latency of each message: from min to min+vary
 	vary  time.Duration
 	hosts map[string]*host
@@ -50,6 +52,7 @@ type Network struct {
 type host struct {
 	ip        string
 	off       bool // no power: it answers nothing, not even with a refusal
+	crashes   int
 	listeners map[string]*Listener
 	packets   map[string]*Port
 	ends      map[*Conn]bool
@@ -57,8 +60,19 @@ type host struct {
 
 // NewNetwork returns a network whose latencies come from rng.
 func NewNetwork(rng *rand.Rand) *Network {
-	return &Network{rng: rng, min: 150 * time.Microsecond, vary: 350 * time.Microsecond, hosts: map[string]*host{},
-		links: map[link]linkState{}}
+	return &Network{seed: rng.Uint64(), rngs: map[link]*rand.Rand{}, min: 150 * time.Microsecond,
+		vary: 350 * time.Microsecond, hosts: map[string]*host{}, links: map[link]linkState{}}
+}
+
+// rng returns the generator of a link. Its numbers depend neither on the traffic of other links nor on the order in
+// which links are first used. The caller has mu.
+func (n *Network) rng(l link) *rand.Rand {
+	if n.rngs[l] == nil {
+		name := fnv.New64a()
+		fmt.Fprint(name, l.from, ">", l.to)
+		n.rngs[l] = rand.New(rand.NewPCG(n.seed, name.Sum64()))
+	}
+	return n.rngs[l]
 }
 
 func (n *Network) host(ip string) *host {
@@ -116,13 +130,14 @@ func (n *Network) wakeAll() {
 
 // latency of one message over a link. The caller has mu.
 func (n *Network) latency(l link) time.Duration {
-	d := n.min + time.Duration(n.rng.Int64N(int64(n.vary)))
+	rng := n.rng(l)
+	d := n.min + time.Duration(rng.Int64N(int64(n.vary)))
 	s := n.links[l]
 	if s.delay > 0 {
-		d += s.delay/2 + time.Duration(n.rng.Int64N(int64(s.delay)))
+		d += s.delay/2 + time.Duration(rng.Int64N(int64(s.delay)))
 	}
-	if s.loss > 0 && n.rng.Float64() < s.loss {
-		d += 200*time.Millisecond + time.Duration(n.rng.Int64N(int64(200*time.Millisecond))) // a retransmission
+	if s.loss > 0 && rng.Float64() < s.loss {
+		d += 200*time.Millisecond + time.Duration(rng.Int64N(int64(200*time.Millisecond))) // a retransmission
 	}
 	return d
 }
@@ -142,6 +157,7 @@ func (n *Network) Crash(ip string, power bool) {
 	n.mu.Lock()
 	h := n.host(ip)
 	h.off = power
+	h.crashes++
 	ends, listeners, ports := h.ends, h.listeners, h.packets
 	h.ends, h.listeners, h.packets = map[*Conn]bool{}, map[string]*Listener{}, map[string]*Port{}
 	n.mu.Unlock()
@@ -262,6 +278,25 @@ func (l *Listener) Addr() net.Addr { return l.addr }
 // Dial connects a host with an address. Over a cut link, or with a host without power, it hangs until ctx ends; without
 // a listener it is refused.
 func (n *Network) Dial(ctx context.Context, from, hostport string) (net.Conn, error) {
+	return n.processOn(from).dial(ctx, "tcp", hostport)
+}
+
+// process is what runs on a host until the host's next crash. The goroutines of a killed broker run on for a while,
+// even beside its successor, so their dials must fail.
+type process struct {
+	n       *Network
+	ip      string
+	crashes int // of the host, before the process began
+}
+
+func (n *Network) processOn(ip string) process {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return process{n, ip, n.host(ip).crashes}
+}
+
+func (p process) dial(ctx context.Context, _, hostport string) (net.Conn, error) {
+	n, from := p.n, p.ip
 	a, err := parseAddr(hostport)
 	if err != nil {
 		return nil, err
@@ -273,7 +308,7 @@ func (n *Network) Dial(ctx context.Context, from, hostport string) (net.Conn, er
 		if err := sleep(ctx, wait); err != nil {
 			return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: a, Err: os.ErrDeadlineExceeded}
 		}
-		c, err := n.connect(from, a)
+		c, err := p.connect(a)
 		if c != nil || err != nil {
 			return c, err
 		}
@@ -284,9 +319,13 @@ func (n *Network) Dial(ctx context.Context, from, hostport string) (net.Conn, er
 }
 
 // connect tries once; neither a connection nor an error means silence.
-func (n *Network) connect(from string, a addr) (net.Conn, error) {
+func (p process) connect(a addr) (net.Conn, error) {
+	n, from := p.n, p.ip
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if n.host(from).crashes != p.crashes {
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: a, Err: net.ErrClosed}
+	}
 	h := n.host(a.ip)
 	there, back := n.links[link{from, a.ip}], n.links[link{a.ip, from}]
 	if h.off || there.cut || there.blocked || back.cut {
@@ -305,7 +344,7 @@ func (n *Network) connect(from string, a addr) (net.Conn, error) {
 		far.drop()
 		return nil, refused
 	}
-	if a.port == n.echoPort && n.rng.Float64() < n.echo {
+	if a.port == n.echoPort && n.rng(link{from, a.ip}).Float64() < n.echo {
 		if ghost, mirror := n.pair(addr{from, "0"}, a); offer(l, mirror) {
 			n.echoes++
 			near.echo = ghost

@@ -13,6 +13,7 @@ import (
 // Port is a memberlist.Transport on the network: packets that may be lost, and streams.
 type Port struct {
 	n       *Network
+	owner   process
 	at      addr
 	packets chan *memberlist.Packet
 	streams chan net.Conn
@@ -28,7 +29,8 @@ func (n *Network) Gossip(hostport string) (*Port, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Port{n: n, at: ln.addr, packets: make(chan *memberlist.Packet, 256), streams: make(chan net.Conn), ln: ln}
+	p := &Port{n: n, owner: n.processOn(ln.addr.ip), at: ln.addr, packets: make(chan *memberlist.Packet, 256),
+		streams: make(chan net.Conn), ln: ln}
 	n.mu.Lock()
 	n.host(p.at.ip).packets[p.at.port] = p
 	n.mu.Unlock()
@@ -72,11 +74,11 @@ func (p *Port) WriteTo(b []byte, to string) (time.Time, error) {
 		return time.Now(), nil
 	}
 	copies := 1
-	if p.n.rng.Float64() < s.twice {
+	if p.n.rng(l).Float64() < s.twice {
 		copies = 2
 	}
 	for range copies {
-		if s.cut || p.n.rng.Float64() < s.loss || p.n.host(p.at.ip).packets[p.at.port] != p {
+		if s.cut || p.n.rng(l).Float64() < s.loss || p.n.host(p.at.ip).packets[p.at.port] != p {
 			continue
 		}
 		time.AfterFunc(p.n.latency(l), func() { p.n.deliver(a, p.at, data) })
@@ -104,7 +106,7 @@ func (p *Port) PacketCh() <-chan *memberlist.Packet { return p.packets }
 func (p *Port) DialTimeout(to string, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	return p.n.Dial(ctx, p.at.ip, to)
+	return p.owner.dial(ctx, "tcp", to)
 }
 
 // StreamCh implements memberlist.Transport.

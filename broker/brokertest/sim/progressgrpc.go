@@ -47,10 +47,6 @@ func (s site) coordinated(prefix string) string { return prefix + "-" + s.name }
 func (s site) createSpread(ctx context.Context, c *client.Client, topic string, settings map[string]string) error {
 	spec := client.TopicSpec{Name: topic, Partitions: int32(len(s.brokers)), ReplicationFactor: 3, Settings: settings}
 	_, err := c.Admin().CreateTopic(ctx, spec)
-	if errors.Is(err, client.CodeInvalidReplicationFactor) { // as in Kafka, a broker that has failed gets no replica
-		spec.ReplicationFactor = 2
-		_, err = c.Admin().CreateTopic(ctx, spec)
-	}
 	if errors.Is(err, client.CodeTopicAlreadyExists) {
 		return nil
 	}

@@ -41,6 +41,16 @@ const runWithin = 5 * time.Minute
 // fixedSeeds is how many random schedules CI runs: those of the seeds from 1 on.
 const fixedSeeds = 40
 
+// keptSeeds have failed once, and CI runs them too.
+var keptSeeds = []struct {
+	name string
+	seed uint64
+}{
+	{"", 570762992754},     // a broker is killed while it stops, and starts again
+	{"", 570762992664},     // the same
+	{"sick", 570762993136}, // a topic is created while a broker is cut off
+}
+
 // planOf is a named plan, or the random one of a seed.
 func planOf(name string, seed uint64) (Plan, error) {
 	switch name {
@@ -60,9 +70,9 @@ func planOf(name string, seed uint64) (Plan, error) {
 	return Plan{}, fmt.Errorf("there is no scenario %q", name)
 }
 
-// TestSchedules runs random schedules: a few, or as many as fit into -sim.time, or the one of -sim.seed. The few are
-// the same each time, so that a failure comes from a change and not from the draw. With -sim.time the seeds are new
-// each time, to find new bugs.
+// TestSchedules runs random schedules: a few, or as many as fit into -sim.time, or the one of -sim.seed. The few have
+// the same seeds each time. A seed fixes the faults but not the order of goroutines, so two runs of it differ, and a
+// failure may need -sim.runs to show again. With -sim.time the seeds are new each time, to find new bugs.
 func TestSchedules(t *testing.T) {
 	s := newSuite(t)
 	switch {
@@ -80,6 +90,7 @@ func TestSchedules(t *testing.T) {
 		s.until(time.Now().Add(20*time.Second), 4, 1)
 	default:
 		s.all(fixedSeeds, func(i int) (string, uint64) { return "", uint64(i) + 1 })
+		s.all(len(keptSeeds), func(i int) (string, uint64) { return keptSeeds[i].name, keptSeeds[i].seed })
 	}
 	s.report()
 }
@@ -279,7 +290,7 @@ func nameOf(r Result) string {
 	return fmt.Sprintf("seed %d", r.Seed)
 }
 
-// again is the command that runs the same schedule.
+// again is the command that runs the same schedule of faults. The outcome can differ.
 func again(r Result) string {
 	command := "make sim"
 	if len(r.Stalls) > 0 {

@@ -132,6 +132,39 @@ func hear(t *testing.T, c net.Conn, text string) {
 	}
 }
 
+func TestKilledProcessCannotDial(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const ip, peer = "10.0.0.1", "10.0.0.2:1"
+		n, _, _ := connect(t)
+		killed := n.processOn(ip)
+		gossip, err := n.Gossip(ip + ":2")
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.AfterFunc(time.Microsecond, func() { n.Crash(ip, false) })
+		if _, err := killed.dial(t.Context(), "tcp", peer); !errors.Is(err, net.ErrClosed) {
+			t.Errorf("a dial that began before the kill: %v", err)
+		}
+		n.PowerOn(ip)
+		if _, err := gossip.DialTimeout(peer, time.Second); !errors.Is(err, net.ErrClosed) {
+			t.Errorf("a dial beside the successor: %v", err)
+		}
+		if _, err := n.processOn(ip).dial(t.Context(), "tcp", peer); err != nil {
+			t.Errorf("a dial of the successor: %v", err)
+		}
+	})
+}
+
+func TestLinksHaveTheirOwnGenerators(t *testing.T) {
+	quiet, busy := NewNetwork(rand.New(rand.NewPCG(1, 2))), NewNetwork(rand.New(rand.NewPCG(1, 2)))
+	for range 10 {
+		back := busy.latency(link{"b", "a"})
+		if got, want := busy.latency(link{"a", "b"}), quiet.latency(link{"a", "b"}); got != want || got == back {
+			t.Fatalf("the latency is %s beside other traffic, %s without it, and %s on the way back", got, want, back)
+		}
+	}
+}
+
 func TestCutLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, a, b := connect(t)
