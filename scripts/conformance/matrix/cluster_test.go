@@ -51,6 +51,7 @@ type cluster struct {
 	*procs.Cluster
 	*site
 	admin *client.Admin // of the super user
+	aside int           // the ID of a broker that is set aside and so takes no clients, or 0
 }
 
 // start runs a cluster until the test ends.
@@ -111,7 +112,7 @@ func (c *cluster) awaitMetadata() {
 	must(c.t, err)
 	web := &http.Client{Transport: &http.Transport{TLSClientConfig: certificate, DisableKeepAlives: true}}
 	for i, addr := range c.ListenerAddrs("http") {
-		if c.Running(i) {
+		if c.Running(i) && i+1 != c.aside {
 			api := restClient{client: web, base: "https://" + addr + "/v1"}
 			c.await(func(ctx context.Context) error {
 				return unless(client.CodeUnknownTopicOrPartition.String(), api.call(ctx, "GET /topics/absent", "", nil))

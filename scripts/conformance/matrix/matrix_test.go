@@ -38,6 +38,11 @@ var operations = []operation{
 		"second is promoted with `--force`.", failOver},
 	{"Frozen leader", "One broker leads all partitions and gets SIGSTOP. Clients use another broker at once. The " +
 		"state is verified again through the first broker after it has resumed.", freezeLeader},
+	{"Broker down", "One of three brokers stops before any state exists. Clients create all state and use it, and " +
+		"every topic must have three replicas. The broker returns, another one stops, and the state is verified again.",
+		brokerDown},
+	{"Set aside", "One of three brokers is set aside before any state exists. Clients create all state and use it, " +
+		"and every topic must have three replicas.", setAside},
 	{"Move", "Every partition moves a replica and its leadership to a new broker, and the old leader stops.", move},
 	{"Restart", "All brokers shut down, and start again.", restart},
 	{"Kill", "All brokers get SIGKILL, and start again.", kill},
@@ -95,7 +100,10 @@ type trial struct {
 
 // begin starts a cluster, and creates all states as an ordinary user.
 func (tr *trial) begin(program string) endpoint {
-	c := tr.start(program)
+	return tr.beginOn(tr.start(program))
+}
+
+func (tr *trial) beginOn(c *cluster) endpoint {
 	c.configure()
 	e := endpoint{cluster: c, login: c.addUser(tr.newLogin("app", "app"))}
 	tr.create(e)

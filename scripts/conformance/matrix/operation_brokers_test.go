@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -46,6 +47,49 @@ func freezeLeader(tr *trial) {
 	tr.refill(other)
 	must(tr.t, e.cluster.Signal(0, syscall.SIGCONT))
 	tr.verify(e)
+}
+
+func brokerDown(tr *trial) {
+	c := tr.start(*brokerBinary)
+	c.awaitHealth()
+	must(tr.t, c.Stop(2, patience))
+	e := tr.beginOn(c)
+	tr.verify(e)
+	c.checkReplicas()
+	tr.refill(e)
+	c.startBrokers(2)
+	c.awaitHealth()
+	must(tr.t, c.Stop(1, patience)) // Every majority now includes the broker that was down.
+	tr.verify(e)
+}
+
+func setAside(tr *trial) {
+	c := tr.start(*brokerBinary)
+	c.awaitHealth()
+	c.await(func(ctx context.Context) error {
+		return c.admin.AlterBrokerSettings(ctx, replicas, map[string]string{"broker.set.aside": "true"}, nil)
+	})
+	c.aside = replicas
+	c.await(func(ctx context.Context) error {
+		status, err := c.admin.Status(ctx)
+		if err == nil && !strings.Contains(fmt.Sprint(status.Problems), "is set aside") {
+			return notYet{fmt.Errorf("no broker is set aside: %v", status.Problems)}
+		}
+		return err
+	})
+	tr.verify(tr.beginOn(c))
+	c.checkReplicas()
+}
+
+// checkReplicas requires that no topic has settled for fewer replicas, not even an internal one.
+func (c *cluster) checkReplicas() {
+	for _, topic := range c.topics(true) {
+		for _, p := range topic.Partitions {
+			if len(p.Replicas) != replicas {
+				c.t.Errorf("%s/%d has the replicas %v", topic.Topic, p.Partition, p.Replicas)
+			}
+		}
+	}
 }
 
 func move(tr *trial) {

@@ -138,9 +138,7 @@ var retriableTexts = anyOf(
 )
 
 // slowBrokerTexts matches the refusals that last while a broker is slow or frozen, although their codes are final. An
-// earlier connection holds its names until its broker has noticed its end, or has lost its lease. A new topic needs
-// three brokers that answer.
-var slowBrokerTexts = anyOf(`is already connected`, `subscription .* has a consumer`,
-	`brokers are alive and not draining`, `^INVALID_REPLICATION_FACTOR`)
+// earlier connection holds its names until its broker has noticed its end, or has lost its lease.
+var slowBrokerTexts = anyOf(`is already connected`, `subscription .* has a consumer`)
 
 func anyOf(patterns ...string) *regexp.Regexp { return regexp.MustCompile(strings.Join(patterns, "|")) }
