@@ -61,7 +61,24 @@ func TestOperating(t *testing.T) {
 		}
 	}
 	expect("nothing to do", "cluster", "elect-leaders")
+	checkWarningOfTwoReplicas(t, d.grpc)
 	d.stop(t)
+}
+
+// checkWarningOfTwoReplicas also requires that standard output, which scripts read, has no warning.
+func checkWarningOfTwoReplicas(t *testing.T, brokers string) {
+	const warning = "tolerates no broker failure"
+	for _, factor := range []string{"1", "2", "3"} {
+		for _, command := range []string{"topic create tN -p 1 -r N --dry-run", "topic create tN -p 1 -r N",
+			"topic describe tN", "topic describe tN -o json", "queue create qN --partitions 1 --replication-factor N"} {
+			args := strings.Fields(strings.ReplaceAll(command, "N", factor))
+			got := runCLI(t, "", append(args, "--brokers", brokers)...)
+			warned := strings.Contains(got.stderr, warning)
+			if got.code != cli.ExitOK || warned != (factor == "2") || strings.Contains(got.stdout, warning) {
+				t.Errorf("%v: %+v", args, got)
+			}
+		}
+	}
 }
 
 var (

@@ -85,6 +85,9 @@ func planCreate(ctx context.Context, b Broker, f form) (plan, error) {
 	}
 	p := plan{Text: fmt.Sprintf("Creates topic %s with %s.", d.Name, plural(len(d.Partitions), "partition")),
 		table: table{Heads: []string{"Partition", "Brokers, the leader first"}}, Command: command(words...)}
+	if d.ReplicationFactor == 2 {
+		p.Text += " With two replicas, a partition is unavailable while either is down. Three tolerate one failure."
+	}
 	for _, one := range d.Partitions {
 		p.row(strconv.Itoa(int(one.Partition)), joinIDs(one.Replicas))
 	}

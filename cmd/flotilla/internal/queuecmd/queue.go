@@ -131,6 +131,7 @@ func createQueue(ctx context.Context, a *cli.App, spec client.TopicSpec, dead st
 			}
 			fmt.Fprintln(w)
 		})
+		topiccmd.WarnOfTwoReplicas(a, &t)
 		return errors.Join(err, topiccmd.ErrLeaderless(&t))
 	})
 }

@@ -88,11 +88,21 @@ func createTopic(ctx context.Context, a *cli.App, spec client.TopicSpec, ifNotEx
 			fmt.Fprintf(w, "%s topic %s: %s, replication factor %d\n", did, t.Topic, cli.Count(len(t.Partitions), "partition"),
 				t.ReplicationFactor)
 		})
+		WarnOfTwoReplicas(a, &t)
 		if err != nil || spec.ValidateOnly {
 			return err
 		}
 		return ErrLeaderless(&t)
 	})
+}
+
+// WarnOfTwoReplicas warns on standard error if a partition has two replicas. Users of Kafka expect such a partition to
+// tolerate a failure.
+func WarnOfTwoReplicas(a *cli.App, t *client.TopicDescription) {
+	if slices.ContainsFunc(t.Partitions, func(p client.PartitionDescription) bool { return len(p.Replicas) == 2 }) {
+		cli.Printf(a.Stderr, "warning: %s tolerates no broker failure: unlike in Kafka, a partition with two replicas "+
+			"needs both; use three\n", t.Topic)
+	}
 }
 
 // ErrLeaderless says which partitions of a new topic cannot be used yet, and why; nil if all can.
@@ -163,7 +173,9 @@ func topicDescribeCommand(a *cli.App) *cobra.Command {
 				if err := view.addStorage(cmd.Context(), admin); err != nil {
 					return err
 				}
-				return a.Emit(view, func(w io.Writer) { WriteTopic(w, view) })
+				err = a.Emit(view, func(w io.Writer) { WriteTopic(w, view) })
+				WarnOfTwoReplicas(a, &t)
+				return err
 			})
 		},
 	}
