@@ -249,8 +249,8 @@ func TestAMQPFirstUseWithABrokerOffline(t *testing.T) {
 	c := startTopology(t)
 	c.Stop(3)
 	c.Eventually("broker 3 counts as offline", func() error {
-		if _, err := c.Broker(1).CreateTopic(t.Context(), api.CreateTopicRequest{Name: "t", ValidateOnly: true}); err == nil {
-			return errors.New("it gets replicas")
+		if inside(c.Broker(1)).Alive()[3] {
+			return errors.New("it counts as alive")
 		}
 		return nil
 	})

@@ -159,7 +159,8 @@ func (m *majority) pulsar() {
 }
 
 func (m *majority) schemas() {
-	schema, first := schemas.Schema{Type: schemas.Avro, Text: `"string"`}, schemas.VersionRequest{Subject: "s", Version: 1}
+	schema := schemas.Schema{Type: schemas.Avro, Text: `"string"`}
+	first := schemas.VersionRequest{Subject: "s", Version: 1}
 	version := invokeAt(m, schemas.OpRegisterSchema, schemas.Registry.RegisterSchema,
 		schemas.RegisterRequest{Subject: "s", Schema: schema})
 	invokeAt(m, schemas.OpLookupSchema, schemas.Registry.LookupSchema,

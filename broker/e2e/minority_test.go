@@ -62,7 +62,8 @@ func TestAssignmentsNeedALiveMajority(t *testing.T) {
 		t.Errorf("one of two replicas on the offline broker: %v", err)
 	}
 	m.CreateTopic("t", 1, 2)
-	target := api.ReassignPartition{TopicPartition: api.TopicPartition{Topic: "t"}, Replicas: []api.BrokerID{1, 2, absent}}
+	target := api.ReassignPartition{TopicPartition: api.TopicPartition{Topic: "t"},
+		Replicas: []api.BrokerID{1, 2, absent}}
 	err = b.Reassign(t.Context(), api.ReassignRequest{Partitions: []api.ReassignPartition{target}})[0]
 	if api.CodeOf(err) != api.CodeInvalidReplicaAssignment {
 		t.Errorf("a copy to the offline broker: %v", err)
@@ -74,6 +75,10 @@ func TestAssignmentsNeedALiveMajority(t *testing.T) {
 	defer cancel()
 	if _, err := b.CreateTopic(ctx, api.CreateTopicRequest{Name: "u"}); !api.CodeOf(err).Retriable() {
 		t.Errorf("creating without a majority: %v", err)
+	}
+	dryRun := api.CreateTopicRequest{Name: "u", Assignment: [][]api.BrokerID{{1}}, ValidateOnly: true}
+	if _, err := b.CreateTopic(t.Context(), dryRun); err != nil {
+		t.Errorf("a dry run without a majority: %v", err)
 	}
 }
 

@@ -103,8 +103,9 @@ func (ts *Topics) CreateTopic(ctx context.Context, req api.CreateTopicRequest) (
 
 // planNew checks a client's request for a topic, and makes its command.
 func (ts *Topics) planNew(ctx context.Context, req api.CreateTopicRequest) (*metadata.CreateTopic, error) {
-	// The topic may have been deleted, and the brokers of an assignment may only seem to be offline.
-	if ts.route.Metadata.Latest().Topic(req.Name) != nil || req.Assignment != nil {
+	// The topic may have been deleted, and the brokers of an assignment may only seem to be offline. A dry run
+	// of an assignment needs no quorum.
+	if ts.route.Metadata.Latest().Topic(req.Name) != nil || req.Assignment != nil && !req.ValidateOnly {
 		if _, err := ts.route.UpToDate(ctx); err != nil {
 			return nil, err
 		}
