@@ -28,6 +28,7 @@ type produced struct {
 	finish  func(reply, bool)
 	acks    int16
 	failed  atomic.Bool
+	refused refusedBatches
 	cancel  context.CancelFunc
 	version int16
 	hints   hints
@@ -76,16 +77,16 @@ func (s *service) produceTopic(ctx context.Context, r *request, req *kmsg.Produc
 		part.Partition, part.BaseOffset, part.LogStartOffset = in.Partitions[j].Partition, -1, -1
 		tracked := p.conn.unstored.arrive(in, &in.Partitions[j], p.software)
 		if unknown != errNone {
-			p.refuse(part, unknown, nil)
+			p.refuse(part, tracked, unknown, nil)
 			continue
 		}
 		batch, code, err := s.checkBatch(req, in.Partitions[j].Records, r.skipped)
 		if code != errNone {
-			p.refuse(part, code, err)
+			p.refuse(part, tracked, code, err)
 			continue
 		}
 		if err := idempotent.AdmitClient(batch, p.hint(tracked)); err != nil {
-			p.refuse(part, codeOf(err, data), err)
+			p.refuse(part, tracked, codeOf(err, data), err)
 			continue
 		}
 		if keptShare*len(batch) < r.size { // or the log's cache would hold the whole request for one small batch
@@ -182,7 +183,7 @@ const keptShare = 4
 // magicAt is where both the old formats and a record batch have their version.
 const magicAt = 16
 
-func (p *produced) refuse(part *kmsg.ProduceResponseTopicPartition, code int16, err error) {
+func (p *produced) refuse(part *kmsg.ProduceResponseTopicPartition, tracked trackedBatch, code int16, err error) {
 	part.ErrorCode, part.ErrorMessage = code, messageOf(err)
 	var keyless *record.KeylessError
 	if errors.As(err, &keyless) { // KIP-467: the client may send the others again
@@ -199,6 +200,7 @@ func (p *produced) refuse(part *kmsg.ProduceResponseTopicPartition, code int16, 
 			part.ErrorRecords = append(part.ErrorRecords, r)
 		}
 	}
+	p.refused.add(tracked, &part.ErrorCode)
 	p.failed.Store(true)
 }
 
@@ -209,7 +211,7 @@ func (p *produced) appended(
 	if err != nil {
 		hint := p.hints.of(err)
 		part.CurrentLeader.LeaderID, part.CurrentLeader.LeaderEpoch = hint.id, hint.epoch
-		p.refuse(part, tracked.refusalCode(orOlder(produceCode(err), p.version, 11)), err)
+		p.refuse(part, tracked, orOlder(produceCode(err), p.version, 11), err)
 		var e *api.Error
 		if errors.As(err, &e) && e.TP != nil && p.tellsLogStart(e.Code) {
 			part.LogStartOffset = int64(e.LogStart)
@@ -266,5 +268,5 @@ func (p *produced) done() {
 		e.NodeID, e.Host, e.Port, e.Rack = b.id, b.host, b.port, b.rack
 		p.resp.Brokers = append(p.resp.Brokers, e)
 	}
-	p.finish(p.resp, false)
+	p.finish(refusedReply{p.resp, p.refused.list}, false)
 }

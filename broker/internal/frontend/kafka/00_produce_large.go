@@ -42,7 +42,8 @@ type largeProduce struct {
 // largeReply takes memory of Server.responses until it is sent.
 type largeReply struct {
 	*kmsg.ProduceResponse
-	held holding
+	held    holding
+	refused refusedBatches
 }
 
 // release implements holder.
@@ -78,7 +79,8 @@ func (l *largeProduce) wait() error {
 func (c *conn) serveLarge(s *service, r *request) bool {
 	c.awaitAnswers()
 	a, l := c.newAnswer(r), r.large
-	l.reply = largeReply{&kmsg.ProduceResponse{Version: r.version}, holding{from: c.s.responses.For(c.nc)}}
+	l.reply = largeReply{ProduceResponse: &kmsg.ProduceResponse{Version: r.version},
+		held: holding{from: c.s.responses.For(c.nc)}}
 	req := l.in.request()
 	returned := c.contain("Produce", func() {
 		l.produce(s, r, req)
@@ -186,10 +188,17 @@ func (l *largeProduce) append(
 	answer := func(rep reply, closing bool) {
 		defer finish()
 		stop()
-		if stored, ok := rep.(storedReply); ok {
-			rep = stored.ProduceResponse
+		var resp *kmsg.ProduceResponse
+		switch rep := rep.(type) {
+		case storedReply:
+			resp = rep.ProduceResponse
+		case refusedReply:
+			resp = rep.ProduceResponse
+			for _, b := range rep.refused {
+				l.reply.refused.add(b.trackedBatch, &out.ErrorCode)
+			}
 		}
-		if resp, ok := rep.(*kmsg.ProduceResponse); ok {
+		if resp != nil {
 			*out = resp.Topics[0].Partitions[0]
 			// The response has no addresses of leaders, and the single errors would take memory that is not charged.
 			out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch, out.ErrorRecords = noHint.id, noHint.epoch, nil

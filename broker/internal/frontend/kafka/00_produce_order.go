@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"hash/maphash"
-	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,12 +19,13 @@ import (
 // A batch counts from its arrival, because its refusal may become known only after the next one has arrived. A client
 // that has given a batch up, as one that is too large, steps back when it resends the next.
 //
-// The requests do not show whether a batch is the oldest if it has no unstored predecessor on its connection, and no
-// answer suits all clients. The Java client sends new batches while older ones are on their way to another leader or
-// wait under an earlier epoch, so it must be refused once. kafkajs and kafka-python can lose records after any
-// refusal. Every client but Java's is therefore accepted, as in Kafka.
+// The requests do not show whether a batch is the oldest unless it steps back or directly follows an unstored one. The
+// batches before it may have gone to another leader, and no answer suits all clients. The Java client sends new batches
+// while older ones are on their way there or wait under an earlier epoch, so it must be refused once. kafkajs and
+// kafka-python can lose records after any refusal. Every client but Java's is therefore accepted, as in Kafka.
 
-// javaClient is the software name of Kafka's Java client in ApiVersions.
+// javaClient is the software name of Kafka's Java client in ApiVersions. That client has no setting for it. Another
+// client that takes the name is refused once too, with a retriable error.
 const javaClient = "apache-kafka-java"
 
 // unstoredMax bounds the producers and partitions that a connection tracks. Beyond it, an arbitrary one is dropped.
@@ -34,9 +34,18 @@ const unstoredMax = 4096
 
 // unstoredBatches has the batches that came by one connection and are not stored yet.
 type unstoredBatches struct {
-	mu sync.Mutex
-	// ends has the position behind the latest such batch of each producer and partition.
-	ends map[sequenceKey]sequencePosition
+	mu        sync.Mutex
+	sequences map[sequenceKey]unstoredSequence
+}
+
+// unstoredSequence describes those of one producer and partition.
+type unstoredSequence struct {
+	// end is the position behind the latest batch.
+	end sequencePosition
+	// refusedEnd is the position behind the batch whose refusal was sent last.
+	refusedEnd sequencePosition
+	// retriable says that this refusal and those directly before it were all retriable.
+	retriable bool
 }
 
 // sequenceKey is a hash of a producer and a partition.
@@ -52,11 +61,11 @@ func (p sequencePosition) after(sequence int32) bool { return (sequence-p.sequen
 
 // trackedBatch is a batch in unstoredBatches. The zero value is a batch without a producer.
 type trackedBatch struct {
-	key    sequenceKey
-	end    sequencePosition
-	oldest bool
-	// renumbers says that the client would answer a gap before this batch with a new epoch.
-	renumbers bool
+	key        sequenceKey
+	begin, end sequencePosition
+	oldest     bool
+	// follows says that the batch arrived directly behind its unstored predecessor.
+	follows bool
 }
 
 var sequenceSeed = maphash.MakeSeed()
@@ -70,7 +79,8 @@ func (u *unstoredBatches) arrive(
 	if err != nil || !h.Idempotent() {
 		return trackedBatch{}
 	}
-	b := trackedBatch{end: sequencePosition{h.ProducerEpoch, record.AddSequence(h.LastSequence(), 1)}}
+	b := trackedBatch{begin: sequencePosition{h.ProducerEpoch, h.BaseSequence},
+		end: sequencePosition{h.ProducerEpoch, record.AddSequence(h.LastSequence(), 1)}}
 	b.key = sequenceKey(maphash.Comparable(sequenceSeed, struct {
 		topic     string
 		topicID   [16]byte
@@ -79,29 +89,27 @@ func (u *unstoredBatches) arrive(
 	}{t.Topic, t.TopicID, p.Partition, h.ProducerID}))
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	end, tracked := u.ends[b.key]
-	if tracked && end.epoch == h.ProducerEpoch {
-		b.oldest = end.after(h.BaseSequence)
-	} else {
-		b.oldest = software != javaClient
-	}
-	b.renumbers = !b.oldest && isLibrdkafka(software)
+	s, tracked := u.sequences[b.key]
+	stepsBack := tracked && s.end.epoch == h.ProducerEpoch && s.end.after(h.BaseSequence)
+	b.follows = tracked && s.end == b.begin
+	b.oldest = stepsBack || !b.follows && software != javaClient
 	if !tracked {
 		u.makeRoom()
 	}
-	u.ends[b.key] = b.end
+	s.end = b.end
+	u.sequences[b.key] = s
 	return b
 }
 
 func (u *unstoredBatches) makeRoom() {
-	if u.ends == nil {
-		u.ends = map[sequenceKey]sequencePosition{}
+	if u.sequences == nil {
+		u.sequences = map[sequenceKey]unstoredSequence{}
 	}
-	if len(u.ends) < unstoredMax {
+	if len(u.sequences) < unstoredMax {
 		return
 	}
-	for key := range u.ends {
-		delete(u.ends, key)
+	for key := range u.sequences {
+		delete(u.sequences, key)
 		return
 	}
 }
@@ -113,8 +121,8 @@ func (u *unstoredBatches) stored(b trackedBatch) {
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.ends[b.key] == b.end {
-		delete(u.ends, b.key)
+	if u.sequences[b.key].end == b.end {
+		delete(u.sequences, b.key)
 	}
 }
 
@@ -128,21 +136,6 @@ func (p *produced) hint(b trackedBatch) idempotent.Hint {
 		return idempotent.Resumes
 	}
 	return idempotent.Follows
-}
-
-// isLibrdkafka recognises the software names of librdkafka and of the clients that wrap it.
-func isLibrdkafka(software string) bool {
-	return strings.Contains(software, "rdkafka") || strings.HasPrefix(software, "confluent-kafka-")
-}
-
-// refusalCode hides a gap that the refusal of an earlier batch on the connection may have left. librdkafka would resend
-// all its unacknowledged batches under a new epoch, and a former leader may have stored some of them. After a retriable
-// error it resends them as they are, and its oldest batch is told of a gap that remains.
-func (b trackedBatch) refusalCode(code int16) int16 {
-	if code == errOutOfOrderSequence && b.renumbers {
-		return errNotEnoughReplicas
-	}
-	return code
 }
 
 // unknownProducerCode is the code of a batch whose producer the partition does not know.

@@ -30,6 +30,7 @@ func TestOldestUnstoredBatch(t *testing.T) {
 	arrive(0, 0, 14, false)
 	u.stored(arrive(0, 0, 14, true)) // the client has given 12 up
 	arrive(0, 0, 16, true)
+	arrive(0, 0, 30, true) // another leader has stored those between
 	arrive(0, 1, math.MaxInt32, true)
 	arrive(0, 1, 1, false) // the numbers have wrapped
 	arrive(0, 1, math.MaxInt32, true)
@@ -38,30 +39,13 @@ func TestOldestUnstoredBatch(t *testing.T) {
 	arrive(1, 1, 8, false) // the batches before it have been renumbered, and are not resent yet
 	arrive(1, 2, 6, false)
 	arrive(1, 2, 2, true)
+	arrive(1, 2, 30, false)
 
 	software = ""
 	for partition := range int32(2 * unstoredMax) {
 		arrive(2+partition, 0, 10, true)
 	}
-	if len(u.ends) != unstoredMax {
-		t.Errorf("the connection tracks %d partitions", len(u.ends))
-	}
-}
-
-// Sequence 3 was stored by a leader that could not answer. Its retry and 4 arrive during the election, and 5 after it.
-func TestGapBehindARefusedBatch(t *testing.T) {
-	for software, behind := range map[string]int16{"librdkafka": errNotEnoughReplicas,
-		"confluent-kafka-python": errNotEnoughReplicas, javaClient: errOutOfOrderSequence, "kgo": errOutOfOrderSequence} {
-		var u unstoredBatches
-		for _, step := range []struct {
-			sequence int32
-			want     int16
-		}{{3, errOutOfOrderSequence}, {4, behind}, {5, behind}, {5, errOutOfOrderSequence}} {
-			b := u.arrive(&kmsg.ProduceRequestTopic{Topic: "t"}, &kmsg.ProduceRequestTopicPartition{
-				Records: recordtest.Batch(1, 1, recordtest.Producer(7, 0, step.sequence))}, software)
-			if got := b.refusalCode(errOutOfOrderSequence); got != step.want {
-				t.Errorf("%s: a gap before sequence %d has code %d, want %d", software, step.sequence, got, step.want)
-			}
-		}
+	if len(u.sequences) != unstoredMax {
+		t.Errorf("the connection tracks %d partitions", len(u.sequences))
 	}
 }

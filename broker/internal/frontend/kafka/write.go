@@ -86,6 +86,7 @@ func (c *conn) send(answers []*answer) error {
 		if a.reply == nil {
 			continue
 		}
+		c.unstored.setRefusalCodes(a.reply)
 		a.askForLargerBatches()
 		a.tell()
 		own := a.encode()

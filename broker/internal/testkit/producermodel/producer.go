@@ -1,8 +1,7 @@
 // Package producermodel has models of how Kafka clients number and resend the batches of an idempotent producer.
 //
-// A model covers one partition, without transactions and timeouts. Each batch has one record, whose value is its
-// position in the order of sending. The caller is the network and the clock: it decides when a batch is sent, and when
-// its response arrives.
+// A model covers one partition, without timeouts. Each batch has one record, whose value is its position in the order
+// of sending. The caller is the network and the clock: it decides when a batch is sent, and when its response arrives.
 package producermodel
 
 import (

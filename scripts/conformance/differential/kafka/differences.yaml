@@ -163,10 +163,12 @@
 
 - id: gap-behind-refusal
   page: kafka.md
-  subject: A batch of librdkafka leaves a gap behind a refused batch on its connection
+  subject: A batch leaves a gap because the one before it on its connection got a retriable error
   real: It gets `OUT_OF_ORDER_SEQUENCE_NUMBER`.
   flotilla: It gets `NOT_ENOUGH_REPLICAS`.
-  reason: The client would begin a new epoch, and could store records twice.
+  reason: >-
+    After an election, which a short pause can cause here, librdkafka would abort a valid transaction or store records
+    twice.
   untested: It needs an election between two retries. The simulation has those.
 
 - id: reserved-producer-ids
