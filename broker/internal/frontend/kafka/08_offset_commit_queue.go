@@ -21,8 +21,7 @@ import (
 //     storing them one by one.
 //  3. No commit is answered before its offsets, or those that replace them, are on a quorum.
 //  4. If a refusal may be due to one of the merged commits, each is stored alone and gets its own outcome.
-//  5. Once an answer cannot be sent, the waiting commits are dropped. They could replace what the client has committed
-//     on a new connection.
+//  5. The waiting commits are stored even if the client has gone. conn.beginCommit keeps later ones behind them.
 
 // queuedCommitMax is the size of the largest request that is queued, in bytes. It has about 800 partitions.
 const queuedCommitMax = 16 << 10
@@ -97,7 +96,7 @@ func ofOneMember(queued []queuedCommit) int {
 // storeRun stores and answers the commits of one member.
 func (c *conn) storeRun(run []queuedCommit) {
 	s := run[0].answer.service
-	if len(run) > 1 && !c.writesEnded {
+	if len(run) > 1 {
 		merged := false
 		returned := c.contain("OffsetCommit", func() { merged = s.commitMerged(run) })
 		if merged || !returned {
@@ -106,9 +105,7 @@ func (c *conn) storeRun(run []queuedCommit) {
 		}
 	}
 	for _, q := range run {
-		if !c.writesEnded {
-			c.contain("OffsetCommit", func() { q.answer.reply = c.call(s, q.request) })
-		}
+		c.contain("OffsetCommit", func() { q.answer.reply = c.call(s, q.request) })
 		c.answerCommits(q)
 	}
 }
@@ -116,7 +113,7 @@ func (c *conn) storeRun(run []queuedCommit) {
 func (c *conn) answerCommits(run ...queuedCommit) {
 	answers := make([]*answer, len(run))
 	for i, q := range run {
-		q.answer.closing = q.answer.reply == nil // it was dropped, or has panicked
+		q.answer.closing = q.answer.reply == nil // it has panicked
 		c.release(q.request)
 		answers[i] = q.answer
 	}

@@ -152,30 +152,3 @@ func TestPanicInACommitClosesItsConnection(t *testing.T) {
 	}
 	eventually(t, func() bool { return s.Connections() == 0 })
 }
-
-func TestCommitsOfAClosedConnectionAreDropped(t *testing.T) {
-	f, storing, proceed := newFake(), make(chan struct{}, 4), make(chan struct{})
-	f.commit = func([]api.OffsetCommit) error {
-		storing <- struct{}{}
-		<-proceed
-		return nil
-	}
-	s, addr := serve(t, f, Options{})
-	w := dial(t, addr)
-	w.send(commitOf(1, 0, 0, ""), 0)
-	<-storing
-	for i := range int32(3) {
-		w.send(commitOf(1+i/2, 0, 1, ""), 1+i)
-	}
-	eventually(t, func() bool { return queuedCommits(s) == 3 })
-	s.mu.Lock()
-	for c := range s.conns {
-		c.close()
-	}
-	s.mu.Unlock()
-	close(proceed)
-	eventually(t, func() bool { return len(s.Clients()) == 0 })
-	if len(storing) > 0 {
-		t.Errorf("%d commits were stored after the connection was closed", len(storing))
-	}
-}

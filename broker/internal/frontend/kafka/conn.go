@@ -84,6 +84,7 @@ type conn struct {
 	// overlapping is the API of the requests that may be in flight. It belongs to process.
 	overlapping int16
 	commits     commitQueue
+	order       commitOrder
 	validations validations
 	batching    *batching.Controller
 
@@ -129,6 +130,7 @@ func newConn(s *Server, listener string, nc net.Conn) *conn {
 		batching: s.front.Batching.NewController(),
 	}
 	c.validations.queued = make(chan struct{}, 1)
+	c.order.ended = make(chan struct{})
 	c.ctx, c.cancel = context.WithCancel(s.stopping)
 	c.present, c.leave = context.WithCancel(s.aborting)
 	return c
@@ -458,6 +460,9 @@ func (c *conn) release(r *request) {
 	r.msg = nil
 	r.memory.Release(r.charged)
 	c.bytes.Release(int64(r.size))
+	if r.committed != nil {
+		close(r.committed)
+	}
 	if r.large != nil {
 		close(r.large.ended)
 	}
@@ -517,6 +522,7 @@ func (c *conn) process() {
 	// Wait until all answers are sent: each one that is not holds a place in inflight.
 	_ = c.inflight.Acquire(context.Background(), int64(c.s.opts.MaxInflight))
 	c.commits.close()
+	c.s.committers.remove(c)
 	c.processed.Store(true)
 	wake.Up(c.news)
 }
@@ -552,7 +558,8 @@ func (c *conn) handle(r *request) bool {
 		r.buffer = nil
 		return returned
 	}
-	if _, ok := r.msg.(*kmsg.OffsetCommitRequest); ok {
+	if commit, ok := r.msg.(*kmsg.OffsetCommitRequest); ok {
+		c.beginCommit(r, commit)
 		if queued := c.queueCommit(r); queued {
 			return true
 		}

@@ -30,6 +30,8 @@ type Server struct {
 	sessions *sessionCache
 	// shareSessions bounds the share sessions of all connections, in bytes.
 	shareSessions *server.Budget
+	// committers orders the offset commits of different connections.
+	committers committers
 	// uncharged counts the bytes of requests that wait in raiseCharge without a charge.
 	uncharged atomic.Int64
 	// tooLarge limits the warnings about sizes, because clients resend.

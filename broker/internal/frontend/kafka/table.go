@@ -51,6 +51,8 @@ type request struct {
 	skipped int
 	// buffer is the memory of a produce request, to be reused. It becomes nil if a partition gets a part of it.
 	buffer []byte
+	// committed is closed when an offset commit has its outcome.
+	committed chan struct{}
 }
 
 // entry is one API.
