@@ -6,6 +6,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/batching"
+	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/feature"
@@ -17,11 +18,28 @@ import (
 // Batches outside transactions also pass package transactions, which adds the checks of schemas and keys.
 func (b *Broker) appendAdmitted(ctx context.Context, h *replicas.Replica, r *partition.Replica, req api.AppendRequest,
 	done func(partition.AppendResult, error)) {
-	if err := b.queues.AdmitAppend(h, req.Batch); err != nil {
+	err := checkSchedulerAppend(h, &req)
+	if err == nil {
+		err = b.queues.AdmitAppend(h, req.Batch)
+	}
+	if err != nil {
 		go done(partition.AppendResult{}, err)
 		return
 	}
 	b.transactions.Append(ctx, h, r, req, done)
+}
+
+// checkSchedulerAppend keeps a client's transaction out of a queue of delayed messages. No later message could become
+// due while that transaction is open. The broker's own commits set SkipValidation, and do not wait for a client.
+func checkSchedulerAppend(h *replicas.Replica, req *api.AppendRequest) error {
+	ofClient := req.DerivedTransactionalID != "" || req.TransactionalID != "" && !req.SkipValidation
+	if !ofClient {
+		return nil
+	}
+	if q, ok := h.Service().(*queue.Service); ok && q.Schedules() {
+		return api.Errorf(api.CodePolicyViolation, "topic %q holds delayed messages, and takes no transactions", h.TP.Topic)
+	}
+	return nil
 }
 
 // batchingPolicy returns nil if adaptive batching is turned off.

@@ -30,6 +30,7 @@ var (
 func (b *Broker) handleCalls() {
 	handle(b, route.SyncMethod, b.onSync)
 	handle(b, methodAddr, func(_ context.Context, protocol string) (string, error) { return b.Addr(protocol), nil })
+	handle(b, methodStalls, func(context.Context, struct{}) ([]string, error) { return b.localStalls(), nil })
 	methodStopping.Handle(b.transport, func(context.Context, struct{}) (bool, error) { return b.stopping.Load(), nil })
 	methodClock.Handle(b.transport, func(context.Context, struct{}) (int64, error) {
 		return b.cfg.Seams.Clock().UnixMilli(), nil

@@ -34,7 +34,8 @@ const (
 //
 // The order:
 //
-//  1. Health checks and /readyz fail, so that load balancers turn away. Queues give back their stock.
+//  1. Health checks and /readyz fail, so that load balancers turn away. Services finish the messages that they are
+//     moving, while the destinations still have their leaders. Queues give back their stock.
 //  2. Leaderships are handed over while this broker still answers: appends in flight finish, later ones hear who leads
 //     now.
 //  3. Gossip is left, so that nobody takes the silence to come for a failure.
@@ -57,6 +58,7 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	b.setServing(false)
 	b.stopping.Store(true)
 	b.replicas.StandNoMore()
+	b.replicas.StopMoves(ctx)
 	b.expectNoWorkers(ctx)
 	b.handOver(ctx, b.transferGap(ctx))
 	if m := b.members.Load(); m != nil {

@@ -66,6 +66,7 @@ func (b *Broker) Status(ctx context.Context) (api.ClusterStatus, error) {
 	status.Warnings = append(status.Warnings, b.storage.Warnings(ctx)...)
 	status.Warnings = append(status.Warnings, b.secrets.Warnings(ctx)...)
 	status.Warnings = append(status.Warnings, b.modules.Status().Warnings...)
+	status.Warnings = append(status.Warnings, b.stallWarnings(ctx)...)
 	return status, err
 }
 

@@ -37,6 +37,9 @@ type Config struct {
 	// TableHold tells how far the topic's table is, by the settings that this broker last heard of; ok is false if no
 	// table waits for the records. It must not block or call the replica. nil: there is no table.
 	TableHold func() (h TableHold, ok bool)
+	// BeforeTransfer runs before each transfer of leadership, while proposals are still accepted. It must return before
+	// ctx ends. after is called when the transfer has succeeded or failed. nil: there is nothing to prepare.
+	BeforeTransfer func(ctx context.Context) (after func())
 	// MayCondense says whether compaction may leave gaps in the log, which older releases cannot read. nil: it may not.
 	// A new replica of such a log has to begin with files (raftlog.CopySealed).
 	MayCondense func() bool

@@ -38,22 +38,31 @@ func (r *Replica) transfer(ctx context.Context, to *raft.Server) (f raft.Future,
 	if _, err := r.successor(ctx, to, present); err != nil {
 		return nil, nil, err
 	}
+	after := func() {}
+	if r.cfg.BeforeTransfer != nil {
+		after = r.cfg.BeforeTransfer(ctx)
+	}
 	if !r.seq.pause() {
+		after()
 		return nil, nil, ErrBusy
 	}
-	if !r.seq.waitDrained(ctx.Done()) {
+	undo = func() {
 		r.seq.resume()
+		after()
+	}
+	if !r.seq.waitDrained(ctx.Done()) {
+		undo()
 		return nil, nil, fmt.Errorf("appends in flight: %w", ctx.Err())
 	}
 	to, err = r.successor(ctx, to, math.MaxUint64)
 	if err != nil {
-		r.seq.resume()
+		undo()
 		return nil, nil, err
 	}
 	_, term := r.Leader()
 	r.transferStarted.Store(new(time.Now()))
 	return &transferFuture{Future: r.raft.LeadershipTransferToServer(to.ID, to.Address), r: r,
-		term: term}, r.seq.resume, nil
+		term: term}, undo, nil
 }
 
 // TransferStarted returns when this replica last asked a successor to take over its leadership, or the zero time.

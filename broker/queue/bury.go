@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/moves"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -21,12 +22,10 @@ const buryBytes = 4 << 20
 //
 // settings are those by which the messages have died. Newer ones may lack both the limit and the dead-letter topic, and
 // the messages would then be in neither place.
-func (t *term) bury(ctx context.Context, name string, settings Settings, list []Settlement, uncounted uint32) []error {
+func (t *term) bury(
+	ctx context.Context, name string, settings Settings, list []Settlement, uncounted uint32, move moves.Move,
+) []error {
 	errs := make([]error, len(list))
-	write := func(ctx context.Context, dead []Dead) []error { return t.s.cfg.Bury(ctx, settings.DeadLetter, dead) }
-	if settings.policy.deadLetters() {
-		write = settings.policy.DeadLetter
-	}
 	var old finder
 	for next := 0; settings.buries() && next < len(list); {
 		var dead []Dead
@@ -41,8 +40,13 @@ func (t *term) bury(ctx context.Context, name string, settings Settings, list []
 		if len(dead) == 0 {
 			break
 		}
-		for i, err := range write(ctx, dead) {
+		part := move.Part(places)
+		outcomes := t.writeDead(ctx, &settings, dead, part)
+		for i, err := range outcomes {
 			errs[places[i]] = err
+		}
+		if next < len(list) { // the next write may wait for long
+			part.Report(moves.Stored(outcomes), nil)
 		}
 		if err := failure(errs); err != nil { // the rest is not read in vain
 			for ; next < len(list); next++ {
@@ -53,6 +57,17 @@ func (t *term) bury(ctx context.Context, name string, settings Settings, list []
 		}
 	}
 	return errs
+}
+
+func (t *term) writeDead(ctx context.Context, settings *Settings, dead []Dead, move moves.Move) []error {
+	switch p := settings.policy; {
+	case !p.deadLetters():
+		return t.s.cfg.Bury(ctx, settings.DeadLetter, dead)
+	case p.MoveDead != nil:
+		return p.MoveDead(ctx, dead, move)
+	default:
+		return p.DeadLetter(ctx, dead)
+	}
 }
 
 // failure is the first error that is not about its message alone.

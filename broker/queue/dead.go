@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/moves"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -176,6 +177,11 @@ func (t *term) buryDead(name string) int {
 	if len(ev.Give) == 0 {
 		return 0
 	}
+	end, open := t.s.gate.TryBegin()
+	if !open {
+		return 0
+	}
+	defer end()
 	ctx, cancel := context.WithTimeout(t.Context(), buryLock/2)
 	defer cancel()
 	res, err := t.propose(ctx, ev)
@@ -192,7 +198,8 @@ func (t *term) buryDead(name string) int {
 		}
 	}
 	var failed error
-	for i, err := range t.bury(ctx, name, settings, dead, 1) {
+	t.stalls.begin(name)
+	for i, err := range t.bury(ctx, name, settings, dead, 1, moves.Move{}) {
 		if err != nil {
 			settle.Items[i].Verb, failed = Return, err
 			t.putOff(letter{name, dead[i].Offset}, err)
@@ -201,11 +208,24 @@ func (t *term) buryDead(name string) int {
 	if failed != nil {
 		t.s.cfg.Logger.Warn("could not write to the dead-letter topic; will retry",
 			"partition", t.s.cfg.Partition.Name(), "topic", settings.DeadLetter, "error", failed)
+		t.stalls.explain(name, failed)
+	} else if !t.hasUnfit(name) {
+		t.stalls.end(name)
 	}
 	if _, err := t.propose(t.Context(), settle); err != nil { // the locks end, and it is done again
 		return 0
 	}
 	return len(dead)
+}
+
+// hasUnfit reports whether single dead letters of a group wait for a retry. The caller holds t.burying.
+func (t *term) hasUnfit(name string) bool {
+	for l := range t.unfit {
+		if l.group == name {
+			return true
+		}
+	}
+	return false
 }
 
 // deadMessage is a message that is due for the dead-letter topic.

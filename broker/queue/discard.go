@@ -7,13 +7,15 @@ import (
 	"slices"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/moves"
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // A message is discarded in three steps. It gets a pinned lock that names the reason, its dead letter is stored, and it
 // is accepted. Callers wait for the first step only, so queues that dead-letter into each other cannot deadlock. After
-// a crash the next leader repeats the second step, which may duplicate the dead letter.
+// a crash the next leader repeats the second step, which may duplicate the dead letter. A planned change of leader
+// waits for the third step: see package moves.
 
 // The reasons of discarded messages, beside ReasonExpired and ReasonDeliveries.
 const (
@@ -113,9 +115,18 @@ func (g *groupTerm) forward() {
 			wake.Pause(g.ctx, withheldPoll)
 			continue
 		}
-		reported := len(unfit.offsets) > 0
+		hadUnfit := len(unfit.offsets) > 0
 		n, err := g.forwardSome(&unfit.offsets)
-		if err != nil && g.ctx.Err() == nil && (!reported || !errors.Is(err, ErrUnfit)) {
+		if errors.Is(err, moves.ErrInterrupted) {
+			continue // the next round waits at the gate
+		}
+		t.stalls.explain(g.name, err)
+		if err == nil && len(unfit.offsets) == 0 {
+			t.stalls.end(g.name)
+		}
+		reported := hadUnfit && errors.Is(err, ErrUnfit)
+		ended := g.ctx.Err() != nil || t.Over()
+		if err != nil && !ended && !reported {
 			t.s.cfg.Logger.Warn("could not write dead letters; will retry",
 				"partition", t.s.cfg.Partition.Name(), "subscription", g.name, "deliveries_blocked", g.crowded(),
 				"error", err)
@@ -174,11 +185,20 @@ func (g *groupTerm) forwardSome(unfit *set[record.Offset]) (int, error) {
 	if len(list) == 0 {
 		return 0, nil
 	}
+	t.stalls.begin(g.name)
 	if err := t.confirmRoute(g.ctx, g.name); err != nil {
 		return 0, err
 	}
+	end, err := t.s.gate.Begin(g.ctx)
+	if err != nil {
+		return 0, err
+	}
+	defer end()
+	if t.Over() {
+		return 0, t.Ended()
+	}
 	settings, unfitBefore := g.settings(), len(*unfit)
-	done, errs := &Settle{Group: g.name}, t.bury(g.ctx, g.name, settings, list, 0)
+	done, errs := &Settle{Group: g.name}, t.bury(g.ctx, g.name, settings, list, 0, g.moveOf(list))
 	for i, err := range errs {
 		if err == nil {
 			done.Items = append(done.Items, list[i].Item)

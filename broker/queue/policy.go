@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/moves"
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -34,9 +35,14 @@ type Policy struct {
 	OldestEvery int64
 	// RefuseUnfit has Admit refuse a message that exceeds the limits by itself, even if a consumer is waiting for it.
 	RefuseUnfit bool
+	// Scheduler says that messages only wait here to be dead-lettered. Each expires when it is due, whatever its own
+	// expiry, so that none blocks those behind it. Consumers get none.
+	Scheduler bool
 	// DeadLetter, unless it is nil, takes the place of the dead-letter topic. It returns an error or nil for each
 	// message. It may block for long, which delays only other dead letters.
 	DeadLetter func(context.Context, []Dead) []error
+	// MoveDead is a DeadLetter that reports its progress and can be interrupted. It takes precedence.
+	MoveDead func(context.Context, []Dead, moves.Move) []error
 }
 
 // With returns the settings under a policy, which may be nil.
@@ -45,6 +51,7 @@ func (s Settings) With(p *Policy) Settings {
 		return s
 	}
 	s.Priorities = s.Priorities || p.Priorities && !s.Order && s.Dedup == 0 && s.Delay == 0
+	s.Paused = s.Paused || p.Scheduler
 	if p.Redeliveries >= 0 {
 		s.Deliveries = int(min(p.Redeliveries, 1<<30)) + 1
 	}
@@ -54,7 +61,8 @@ func (s Settings) With(p *Policy) Settings {
 func (p *Policy) expires() bool     { return p != nil && p.TTL >= 0 }
 func (p *Policy) limited() bool     { return p != nil && (p.MaxLength >= 0 || p.MaxBytes >= 0) }
 func (p *Policy) dropsHead() bool   { return p.limited() && !p.Refuse }
-func (p *Policy) deadLetters() bool { return p != nil && p.DeadLetter != nil }
+func (p *Policy) deadLetters() bool { return p != nil && (p.DeadLetter != nil || p.MoveDead != nil) }
+func (p *Policy) schedules() bool   { return p != nil && p.Scheduler }
 
 func (p *Policy) limitsDeliveries() bool { return p != nil && p.Redeliveries >= 0 }
 

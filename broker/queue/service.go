@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/moves"
 	"github.com/flotilla-log/flotilla/broker/rate"
 	"github.com/flotilla-log/flotilla/broker/service"
 	"github.com/flotilla-log/flotilla/broker/wake"
@@ -33,6 +34,7 @@ type Service struct {
 	*service.Leadership[term]
 	cfg    Config
 	joined *joined // nil without a companion
+	gate   moves.Gate
 
 	received atomic.Int64 // when a receive last released dead letters, Unix ms; see received.go
 }
@@ -191,6 +193,9 @@ func (s *Settings) facts(r *record.Record) (f facts) {
 	if ttl := s.ttl(r.Offset); ttl != noTTL {
 		at := later(max(r.Timestamp, s.due(r), 1), ttl)
 		f.expires = min(cmp.Or(f.expires, at), at)
+	}
+	if s.policy.schedules() {
+		f.expires = max(s.due(r), 1)
 	}
 	if s.policy != nil && f.expires > 0 && f.expires == s.due(r) {
 		f.expires = later(f.expires, 1) // so that awaitsOpen can tell a TTL of 0 from an expiry before the due time

@@ -88,7 +88,8 @@ type examination struct {
 
 func (t *examination) standing(name string) (Standing, error) {
 	settings := t.service.cfg.Settings(name)
-	out := Standing{Paused: settings.Paused, Ordered: settings.Order, Deduplicated: settings.Dedup > 0,
+	paused := settings.Paused && !settings.policy.schedules()
+	out := Standing{Paused: paused, Ordered: settings.Order, Deduplicated: settings.Dedup > 0,
 		DeadLetter: settings.DeadLetter, Routed: settings.policy.deadLetters()}
 	if name != "" && !t.service.Begun(name) {
 		out.Stage = StageNotBegun

@@ -100,6 +100,7 @@ func (t *term) groupTerm(name string) (*groupTerm, error) {
 
 // endGroupTerm follows the removal of a group.
 func (t *term) endGroupTerm(name string) {
+	t.stalls.end(name)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if found, ok := t.named.LoadAndDelete(name); ok {

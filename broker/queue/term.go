@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/moves"
 	"github.com/flotilla-log/flotilla/broker/rate"
 	"github.com/flotilla-log/flotilla/broker/service"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -47,6 +48,7 @@ type term struct {
 	unfit   map[letter]time.Time // when it refused single ones
 	began   atomic.Int64         // when burying was locked, Unix ns; 0: it is not
 	synced  atomic.Int64         // when the settings were up to date, Unix ns
+	stalls  stalls
 
 	changing  map[string]chan struct{} // the groups with an Attempt under way; closed at its end. mu guards it
 	done      []uint64                 // the last calls that have succeeded, the oldest first. mu guards it
@@ -172,7 +174,13 @@ func (t *term) settle(ctx context.Context, name string, list []Settlement) ([]Ou
 	if err := t.confirmRoute(ctx, name); err != nil {
 		return nil, err
 	}
-	errs := t.bury(ctx, name, t.s.cfg.Settings(name), list, 0)
+	settings := t.s.cfg.Settings(name)
+	end, err := t.beginReject(ctx, &settings)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
+	errs := t.bury(ctx, name, settings, list, 0, moves.Move{})
 	var rest []Settlement
 	for i, err := range errs {
 		if err == nil {

@@ -280,6 +280,12 @@ func (h *Replica) preferLeader(r *partition.Replica) time.Duration {
 		h.duties.preferredSince = time.Time{}
 		return every
 	}
+	resume, drained := h.pauseMoves(h.ctx)
+	defer resume()
+	if !drained { // this transfer can wait until it repeats no message
+		h.duties.preferredSince = time.Time{}
+		return every
+	}
 	ctx, cancel := context.WithTimeout(h.ctx, m.cfg.Timing.CallTimeout)
 	defer cancel()
 	if err := r.TransferLeadership(ctx, &server); err != nil {

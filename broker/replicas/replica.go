@@ -417,6 +417,7 @@ func (h *Replica) config(topic *metadata.Topic, failure chan error) partition.Co
 		MayExpireProducers:  func() bool { return cfg.Metadata.Level() >= feature.ProducerShares },
 		OpenProducerAccount: openAccount,
 		TableHold:           h.tableHold,
+		BeforeTransfer:      h.beforeTransfer,
 	}
 }
 

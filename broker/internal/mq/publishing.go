@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/moves"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/rate"
 )
@@ -86,7 +87,7 @@ type DeadLetters interface {
 	// DeadLetter publishes messages to the dead-letter exchange of their queue, in order. It returns when they are
 	// stored, or dropped for want of a route. If only some fail, the error is Outcomes. With
 	// QueueSettings.KeepDeadLetters, a message without a route fails with ErrNoRoute.
-	DeadLetter(ctx context.Context, from *Queue, reason DeathReason, messages []*Message) error
+	DeadLetter(ctx context.Context, from *Queue, reason DeathReason, messages []*Message, move moves.Move) error
 }
 
 // ErrNoRoute says that no queue has taken a dead letter. Its source keeps it, and retries.

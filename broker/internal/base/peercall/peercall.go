@@ -30,6 +30,7 @@ const (
 	BrokerClock    = 0x0214
 	BrokerHealth   = 0x0215
 	BrokerStatus   = 0x0216
+	BrokerStalls   = 0x021D
 	SecretsKeys    = 0x02E0
 	BrokerAddress  = 0x0970
 	LoadReport     = 0x0A40
@@ -266,6 +267,7 @@ var names = map[uint16]string{
 	BrokerClock:           "broker.clock",
 	BrokerHealth:          "broker.health",
 	BrokerStatus:          "broker.status",
+	BrokerStalls:          "broker.stalls",
 	BrokerAddress:         "broker.address",
 	ClientsList:           "clients.list",
 	ClientsClose:          "clients.close",

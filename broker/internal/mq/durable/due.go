@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/moves"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -29,12 +30,15 @@ type releaserKey struct {
 }
 
 // releaser publishes due messages. A slow chunk goes on in the background until the term ends. Its messages stay in the
-// scheduler queue, whose retries collect the outcomes and do not publish them again.
+// scheduler queue until they are stored. That queue's retries collect the outcomes and do not publish them again.
 type releaser struct {
 	slots chan struct{}
 
 	mu       sync.Mutex
 	outcomes map[record.Offset]error // not yet collected, or errInFlight
+	// removed has the messages of slow chunks that have left the scheduler queue. Their outcomes stay until the end of
+	// the next release, whose caller may have read the messages before they left.
+	removed []record.Offset
 }
 
 func newReleaser() *releaser {
@@ -42,14 +46,14 @@ func newReleaser() *releaser {
 }
 
 // releaseDue is deadLetter for an mq.Scheduler.
-func (s *Stores) releaseDue(ctx context.Context, q *mq.Queue, due []queue.Dead) []error {
+func (s *Stores) releaseDue(ctx context.Context, q *mq.Queue, due []queue.Dead, move moves.Move) []error {
 	key := releaserKey{q.TopicID, ctx.Done()}
 	r, known := s.releasers.LoadOrStore(key, newReleaser())
 	if !known {
 		context.AfterFunc(ctx, func() { s.releasers.Delete(key) })
 	}
-	return r.(*releaser).release(due, func(chunk []queue.Dead) (errs []error) {
-		panicked := s.cfg.Route.Contain(q.Topic, func() { errs = s.deadLetter(ctx, q, chunk) })
+	return r.(*releaser).release(due, move, func(chunk []queue.Dead, part moves.Move) (errs []error) {
+		panicked := s.cfg.Route.Contain(q.Topic, func() { errs = s.deadLetter(ctx, q, chunk, part) })
 		if panicked != nil {
 			return slices.Repeat([]error{panicked}, len(chunk))
 		}
@@ -58,41 +62,64 @@ func (s *Stores) releaseDue(ctx context.Context, q *mq.Queue, due []queue.Dead) 
 }
 
 // release publishes messages in the order of their due times. It returns an error or nil for each message.
-func (r *releaser) release(due []queue.Dead, publish func([]queue.Dead) []error) []error {
-	chunk := r.claim(due)
-	if len(chunk) == 0 {
+func (r *releaser) release(due []queue.Dead, move moves.Move, publish func([]queue.Dead, moves.Move) []error) []error {
+	claimed := r.claim(due)
+	if len(claimed) == 0 {
 		return r.collect(due)
 	}
-	slices.SortStableFunc(chunk, func(a, b queue.Dead) int {
-		first, _ := a.Record.ExpiresAt()
-		second, _ := b.Record.ExpiresAt()
+	slices.SortStableFunc(claimed, func(a, b int) int {
+		first, _ := due[a].Record.ExpiresAt()
+		second, _ := due[b].Record.ExpiresAt()
 		return cmp.Compare(first, second)
 	})
-	done := make(chan struct{})
+	chunk, part := make([]queue.Dead, len(claimed)), move.Part(claimed)
+	for i, at := range claimed {
+		chunk[i] = due[at]
+	}
+	done := make(chan []error, 1)
 	r.slots <- struct{}{}
 	go func() {
-		defer close(done)
-		r.finish(chunk, publish(chunk))
+		errs := publish(chunk, part)
+		r.finish(chunk, errs)
 		<-r.slots
+		done <- errs
 	}()
 	select {
 	case <-done:
 	case <-time.After(releaseWait):
+		end := move.Extend()
+		go func() {
+			defer end()
+			r.remove(chunk, part, moves.Stored(<-done))
+		}()
 	}
 	return r.collect(due)
 }
 
-// claim returns the messages that have yet to be published.
-func (r *releaser) claim(due []queue.Dead) (chunk []queue.Dead) {
+// remove takes the stored messages of a slow chunk out of the scheduler queue, without waiting for its next retry.
+func (r *releaser) remove(chunk []queue.Dead, move moves.Move, stored []int) {
+	removed := move.Report(stored, nil)
+	if !removed {
+		return
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, d := range due {
+	for _, i := range stored {
+		r.removed = append(r.removed, chunk[i].Record.Offset)
+	}
+}
+
+// claim returns the indexes of the messages that have yet to be published.
+func (r *releaser) claim(due []queue.Dead) (indexes []int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i, d := range due {
 		if _, claimed := r.outcomes[d.Record.Offset]; !claimed {
 			r.outcomes[d.Record.Offset] = errInFlight
-			chunk = append(chunk, d)
+			indexes = append(indexes, i)
 		}
 	}
-	return chunk
+	return indexes
 }
 
 func (r *releaser) finish(chunk []queue.Dead, errs []error) {
@@ -116,5 +143,9 @@ func (r *releaser) collect(due []queue.Dead) []error {
 		errs[i] = err
 		delete(r.outcomes, d.Record.Offset)
 	}
+	for _, offset := range r.removed {
+		delete(r.outcomes, offset)
+	}
+	r.removed = nil
 	return errs
 }

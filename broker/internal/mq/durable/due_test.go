@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/moves"
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -22,7 +23,7 @@ func dueAt(times ...int64) (due []queue.Dead) {
 func TestOverdueMessagesLeaveInDueOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var order []record.Offset
-		errs := newReleaser().release(dueAt(30, 10, 10), func(chunk []queue.Dead) []error {
+		errs := newReleaser().release(dueAt(30, 10, 10), moves.Move{}, func(chunk []queue.Dead, _ moves.Move) []error {
 			for _, d := range chunk {
 				order = append(order, d.Record.Offset)
 			}
@@ -37,21 +38,44 @@ func TestOverdueMessagesLeaveInDueOrder(t *testing.T) {
 func TestStuckMessageNeitherBlocksNorRepeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, due, recovered, published := newReleaser(), dueAt(1, 2), make(chan struct{}), 0
-		publish := func(chunk []queue.Dead) []error {
+		publish := func(chunk []queue.Dead, _ moves.Move) []error {
 			if chunk[0].Record.Offset == 0 {
 				<-recovered
 			}
 			published += len(chunk)
 			return make([]error, len(chunk))
 		}
-		r.release(due[:1], publish)
-		if errs := r.release(due, publish); !errors.Is(errs[0], queue.ErrUnfit) || errs[1] != nil {
+		r.release(due[:1], moves.Move{}, publish)
+		if errs := r.release(due, moves.Move{}, publish); !errors.Is(errs[0], queue.ErrUnfit) || errs[1] != nil {
 			t.Errorf("while one is stuck: %v", errs)
 		}
 		close(recovered)
 		synctest.Wait()
-		if errs := r.release(due[:1], publish); errs[0] != nil || published != 2 || len(r.outcomes) > 0 {
+		if errs := r.release(due[:1], moves.Move{}, publish); errs[0] != nil || published != 2 || len(r.outcomes) > 0 {
 			t.Errorf("afterwards: %v, %d published, %d remembered", errs, published, len(r.outcomes))
+		}
+	})
+}
+
+func TestTransferWaitsForSlowChunk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var removed []int
+		move := moves.Move{Gate: new(moves.Gate), OnReport: func(stored []int, _ error) bool {
+			removed = append(removed, stored...)
+			return true
+		}}
+		r, due := newReleaser(), dueAt(2, 1)
+		r.release(due, move, func([]queue.Dead, moves.Move) []error {
+			time.Sleep(releaseWait + time.Second)
+			return []error{nil, queue.ErrUnfit}
+		})
+		_, drained := move.Gate.Pause(t.Context(), time.Minute)
+		if !drained || !slices.Equal(removed, []int{1}) {
+			t.Errorf("drained: %t; removed %v", drained, removed)
+		}
+		r.release(due[:1], move, nil)
+		if len(r.outcomes) > 0 {
+			t.Errorf("%d outcomes are remembered", len(r.outcomes))
 		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/moves"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -27,23 +28,31 @@ func (s *Stores) policyOf(q *mq.Queue) *queue.Policy {
 		p.OldestEvery = oldestEvery
 	}
 	if set.DeadLetterExchange != nil {
-		p.DeadLetter = func(ctx context.Context, dead []queue.Dead) []error { return s.deadLetter(ctx, q, dead) }
+		p.MoveDead = func(ctx context.Context, dead []queue.Dead, move moves.Move) []error {
+			return s.deadLetter(ctx, q, dead, move)
+		}
 	}
 	if q.IsScheduler() {
-		p.DeadLetter = func(ctx context.Context, due []queue.Dead) []error { return s.releaseDue(ctx, q, due) }
+		p.Scheduler = true
+		p.MoveDead = func(ctx context.Context, due []queue.Dead, move moves.Move) []error {
+			return s.releaseDue(ctx, q, due, move)
+		}
 	}
 	return p
 }
 
 // deadLetter publishes each run of messages with the same reason. It returns an error or nil for each message.
-func (s *Stores) deadLetter(ctx context.Context, q *mq.Queue, dead []queue.Dead) (errs []error) {
+func (s *Stores) deadLetter(ctx context.Context, q *mq.Queue, dead []queue.Dead, move moves.Move) (errs []error) {
 	for len(errs) < len(dead) {
 		rest := dead[len(errs):]
+		if move.Interrupted() {
+			return append(errs, slices.Repeat([]error{moves.ErrInterrupted}, len(rest))...)
+		}
 		var run []*mq.Message
 		for i := 0; i < len(rest) && rest[i].Reason == rest[0].Reason; i++ {
 			run = append(run, s.deadMessage(q, &rest[i].Record))
 		}
-		err := s.cfg.DeadLetters.DeadLetter(ctx, q, deathReason(rest[0].Reason), run)
+		err := s.cfg.DeadLetters.DeadLetter(ctx, q, deathReason(rest[0].Reason), run, moveOfRun(move, errs))
 		each, partial := errors.AsType[mq.Outcomes](err)
 		switch {
 		case err == nil:
@@ -59,6 +68,23 @@ func (s *Stores) deadLetter(ctx context.Context, q *mq.Queue, dead []queue.Dead)
 		}
 	}
 	return errs
+}
+
+// moveOfRun returns the move of the run that follows the messages with the outcomes errs. Its reports include those
+// earlier messages.
+func moveOfRun(whole moves.Move, errs []error) moves.Move {
+	unreported := errs
+	return moves.Move{Gate: whole.Gate, OnReport: func(inRun []int, waitsFor error) bool {
+		stored := moves.Stored(unreported)
+		for _, i := range inRun {
+			stored = append(stored, len(errs)+i)
+		}
+		removed := whole.Report(stored, waitsFor)
+		if removed {
+			unreported = nil
+		}
+		return removed
+	}}
 }
 
 // deadMessage decodes a dead letter. A record from another protocol reached its queue by the queue's name. Its text

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/moves"
 	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/commit"
@@ -111,11 +112,13 @@ func (m *Module) Status() module.Status {
 }
 
 // DeadLetter implements mq.DeadLetters.
-func (m *Module) DeadLetter(ctx context.Context, from *mq.Queue, why mq.DeathReason, list []*mq.Message) error {
+func (m *Module) DeadLetter(
+	ctx context.Context, from *mq.Queue, why mq.DeathReason, list []*mq.Message, move moves.Move,
+) error {
 	if err := m.topology.EnsureJMSDeadLetters(ctx, from); err != nil {
 		return err
 	}
-	return m.publisher.DeadLetter(ctx, from, why, list)
+	return m.publisher.DeadLetter(ctx, from, why, list, move)
 }
 
 // validate checks a message that an exchange has routed to a durable queue.

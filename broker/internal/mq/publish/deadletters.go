@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/moves"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/wake"
@@ -25,6 +26,8 @@ type letter struct {
 	message *mq.Message
 	index   int  // among the caller's messages
 	due     bool // it is a scheduled message that has become due
+
+	overLimit bool // see progress.interrupt
 }
 
 // attemptFailed reports whether an error that is not retriable still lets the topic accept the next attempt.
@@ -57,14 +60,16 @@ func (l letter) refusedByVolatile(err error) bool {
 // that calls it. Each queue bounds its own dead letters in flight.
 //
 // Between durable queues it waits for a target that is full or unavailable. It repeats only the copies that have
-// failed, so that the other targets get no duplicates.
-func (s *Service) DeadLetter(ctx context.Context, from *mq.Queue, reason mq.DeathReason, messages []*mq.Message) error {
+// failed, so that the other targets get no duplicates. While it waits, it reports the finished messages to move.
+func (s *Service) DeadLetter(
+	ctx context.Context, from *mq.Queue, reason mq.DeathReason, messages []*mq.Message, move moves.Move,
+) error {
 	insist, keep := from.Topic != "", from.Settings.KeepDeadLetters
 	letters, outcomes, err := s.routeDead(ctx, from, reason, messages)
 	if err != nil {
 		return err
 	}
-	routed := make([]bool, len(messages))
+	p := newProgress(move, outcomes, keep)
 	var refusal readOnlyRefusal
 	began := time.Now()
 	defer s.releases.Delete(&began)
@@ -73,23 +78,24 @@ func (s *Service) DeadLetter(ctx context.Context, from *mq.Queue, reason mq.Deat
 		if letters[0].due {
 			s.releases.Store(&began, c)
 		}
-		select {
-		case <-c.done:
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := s.awaitLetters(ctx, c, p); err != nil {
+			return err
 		}
 		mayPass := refusal.mayPass(c.errs, from.IsScheduler() && s.readOnly(from), time.Now())
 		var again []letter
 		for i, l := range letters {
 			switch full := mq.RefusalOf(c.errs[i]) == mq.Full; {
 			case c.errs[i] == nil:
-				routed[l.index] = routed[l.index] || keep && l.Copy == nil && s.exists(ctx, l.Queue)
+				s.noteStored(ctx, p, l)
 			case l.unroutable(c.errs[i]):
 				s.reportDrop(l, c.errs[i])
 			case full && (!insist || l.Queue.Settings.Overflow == mq.RejectPublishDeadLetter):
-				routed[l.index] = routed[l.index] || l.Queue.Settings.DeadLetterExchange != nil
+				p.routed[l.index] = p.routed[l.index] || l.Queue.Settings.DeadLetterExchange != nil
 			case l.refusedByVolatile(c.errs[i]):
 				s.reportDrop(l, c.errs[i])
+			case !insist && api.CodeOf(c.errs[i]) == api.CodeMessageTooLarge: // it would block the later dead letters
+				s.cfg.Route.Logger.Warn("dropped a dead letter of a non-durable queue that is too large for its destination",
+					"queue", from.Name.Name, "destination", l.Queue.Name.Name)
 			case insist && (full || api.CodeOf(c.errs[i]).Retriable()) && s.ctx.Err() == nil:
 				again = append(again, l)
 			case l.due && (attemptFailed(c.errs[i]) || mayPass && isReadOnly(c.errs[i])) && s.ctx.Err() == nil:
@@ -100,12 +106,20 @@ func (s *Service) DeadLetter(ctx context.Context, from *mq.Queue, reason mq.Deat
 				outcomes[l.index] = c.errs[i]
 			}
 		}
-		if letters = again; len(again) > 0 && !wake.Pause(ctx, fullPause) {
+		if len(again) == 0 {
+			break
+		}
+		p.report(again)
+		if !wake.Pause(ctx, fullPause) {
 			return ctx.Err()
+		}
+		letters = again
+		if move.Interrupted() {
+			letters = p.interrupt(again)
 		}
 	}
 	for i := range outcomes {
-		if keep && !routed[i] && outcomes[i] == nil {
+		if keep && !p.routed[i] && outcomes[i] == nil {
 			outcomes[i] = mq.ErrNoRoute
 		}
 	}
@@ -209,7 +223,8 @@ func (s *Service) sendLetters(letters []letter) *collector {
 	c := &collector{errs: make([]error, len(letters)), done: make(chan struct{})}
 	c.letters, c.stored = letters, make([]atomic.Bool, len(letters))
 	for i, l := range letters {
-		s.send(l.message, []mq.Destination{l.Destination}, &receipt{publisher: c, sequence: uint64(i), due: l.due})
+		r := &receipt{publisher: c, sequence: uint64(i), due: l.due || l.overLimit}
+		s.send(l.message, []mq.Destination{l.Destination}, r)
 	}
 	return c
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/moves"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/route"
 )
@@ -58,7 +59,7 @@ func TestDeadLetterForAVolatileQueueOutlastsAFailure(t *testing.T) {
 		s := New(Config{Route: new(route.Router), Directory: v, Homes: v, Now: time.Now})
 		from := &mq.Queue{Topic: "q", Settings: mq.QueueSettings{DeadLetterExchange: new("x")}}
 		reject := func() error {
-			return s.DeadLetter(t.Context(), from, mq.Rejected, []*mq.Message{{Body: []byte("ab")}})
+			return s.DeadLetter(t.Context(), from, mq.Rejected, []*mq.Message{{Body: []byte("ab")}}, moves.Move{})
 		}
 		for range 2 { // the second one finds the queue full, and is dropped
 			if err := reject(); err != nil || v.bodies != "ab" {

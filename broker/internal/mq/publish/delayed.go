@@ -34,7 +34,7 @@ func (s *Service) routeHeld(
 func (s *Service) releaseDelayed(ctx context.Context, vhost string, stored *mq.Message) (released, error) {
 	h := stored.Hold
 	if h == nil {
-		return released{}, nil
+		return released{stray: true}, nil
 	}
 	m := whenDue(stored)
 	to, via, err := s.routeHeld(ctx, vhost, h, m)

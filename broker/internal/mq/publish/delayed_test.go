@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/moves"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
@@ -77,7 +78,7 @@ func TestKeptDeadLetterNeedsABindingBehindADelay(t *testing.T) {
 	d, messages := new(delaying), []*mq.Message{{}}
 	s := &Service{cfg: Config{Directory: d, Now: time.Now}}
 	from := &mq.Queue{Topic: "q", Settings: mq.QueueSettings{DeadLetterExchange: new("x"), KeepDeadLetters: true}}
-	each, _ := errors.AsType[mq.Outcomes](s.DeadLetter(t.Context(), from, mq.Rejected, messages))
+	each, _ := errors.AsType[mq.Outcomes](s.DeadLetter(t.Context(), from, mq.Rejected, messages, moves.Move{}))
 	if len(each) != 1 || !errors.Is(each[0], mq.ErrNoRoute) {
 		t.Errorf("without a binding: %v", []error(each))
 	}

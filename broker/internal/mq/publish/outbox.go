@@ -30,7 +30,7 @@ type receipt struct {
 	confirms  *rate.Meter  // counts the confirm, if the publisher gets one
 	sequence  uint64
 	left      atomic.Int32
-	due       bool // of a scheduled message, whose sender can no longer be refused, so no length limit rejects it
+	due       bool // no length limit rejects it: a scheduled message, or see progress.interrupt
 	blocked   atomic.Bool
 	failure   atomic.Pointer[error]
 	first     [1]mq.Destination // saves an allocation in routing

@@ -28,17 +28,21 @@ func (s *Service) scheduler(ctx context.Context, p mq.Publish) (*mq.Queue, error
 	return s.cfg.Scheduler(ctx, p.VHost)
 }
 
-// released is a due message with its routes. It is zero if the message is dropped.
+// released is a due message with its routes. It has no message if that is dropped.
 type released struct {
 	message *mq.Message
 	to      []mq.Destination
 	via     mq.Passage
 	writer  ops.Permissions
+	stray   bool // a client has written the message directly to the mq.Scheduler
 }
 
 // releaseScheduled routes a message of mq.SchedulerQueue as its sender would now, and so drops it if the sender has
 // lost the permission.
 func (s *Service) releaseScheduled(ctx context.Context, vhost string, stored *mq.Message) (released, error) {
+	if stored.Exchange != mq.TopicExchange {
+		return released{stray: true}, nil
+	}
 	m, sender := stored.Released()
 	var writer ops.Permissions
 	if authority := s.cfg.Authority(); sender != nil && authority != nil {
@@ -52,7 +56,7 @@ func (s *Service) releaseScheduled(ctx context.Context, vhost string, stored *mq
 		m.JMS.Due = min(m.JMS.Due, s.cfg.Now().UnixMilli())
 	}
 	to, via, err := s.cfg.Directory.Trace(ctx, vhost, m, true, nil)
-	return released{fromClient(m), to, via, writer}, err
+	return released{message: fromClient(m), to: to, via: via, writer: writer}, err
 }
 
 // routeDue is routeDead for an mq.Scheduler.
@@ -64,9 +68,12 @@ func (s *Service) routeDue(
 	if from.Name.Name == mq.DelayQueue {
 		release = s.releaseDelayed
 	}
-	stuck := s.stuckTargets()
+	stuck, strays := s.stuckTargets(), 0
 	for i, stored := range messages {
 		r, err := release(ctx, vhost, stored)
+		if r.stray {
+			strays++
+		}
 		m, to := r.message, r.to
 		if m == nil || mq.RefusalOf(err) != 0 {
 			continue
@@ -82,6 +89,10 @@ func (s *Service) routeDue(
 		for _, d := range to {
 			letters = append(letters, letter{Destination: d, message: m, index: i, due: true})
 		}
+	}
+	if strays > 0 {
+		s.cfg.Route.Logger.Warn("dropped messages that were written directly to the queue of delayed messages",
+			"topic", from.Topic, "count", strays)
 	}
 	return letters, outcomes, nil
 }

@@ -274,14 +274,15 @@ func (w *walk) advance(steps int) {
 
 func (w *walk) exhausted() bool { return w.steps > maxSteps }
 
-// follow goes to the queue or exchange that was bound, and never to a later one with its name.
+// follow goes to the queue or exchange that was bound, and never to a later one with its name. It leaves out an
+// mq.Scheduler, which would route the message again.
 func (w *walk) follow(b *binding) {
 	name := b.destination()
 	if b.ToExchange {
 		if !b.removed || b.lastExchange == w.topology.exchanges[name] {
 			w.enter(name)
 		}
-	} else if q := w.topology.queues[name].Queue; q != nil && q.ID == b.queue {
+	} else if q := w.topology.queues[name].Queue; q != nil && q.ID == b.queue && !q.IsScheduler() {
 		w.reach(q, w.delay)
 	}
 }
@@ -327,6 +328,9 @@ func (w *walk) findByName(ctx context.Context, vhost string, deadLetter bool) er
 		}
 		if q.Queue != nil && q.IsScheduler() && (deadLetter || w.message.Exchange != "") {
 			continue // no ACL has been checked for this name
+		}
+		if q.Queue != nil && key == mq.DelayQueue && q.IsScheduler() {
+			continue // as in RabbitMQ, which has no such queue
 		}
 		if q.Queue != nil && q.Subscription != "" {
 			if deadLetter {

@@ -1,8 +1,10 @@
 package volatile
 
 import (
+	"errors"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/moves"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/wake"
 )
@@ -49,6 +51,16 @@ func (s *Store) nextDead(routed int) []death {
 	return s.dead[:n]
 }
 
+// toRetry leaves out the dead letters that are stored, and those without a route, which would block all later ones.
+func toRetry(messages []*mq.Message, outcomes mq.Outcomes) (failed []*mq.Message) {
+	for i, err := range outcomes {
+		if err != nil && !errors.Is(err, mq.ErrNoRoute) {
+			failed = append(failed, messages[i])
+		}
+	}
+	return failed
+}
+
 // route retries until the dead letters are stored or refused, or their queue is deleted.
 func (s *Store) route(batch []death) {
 	messages := make([]*mq.Message, len(batch))
@@ -56,8 +68,14 @@ func (s *Store) route(batch []death) {
 		messages[i] = d.message
 	}
 	for pauses := wake.NewBackoff(50*time.Millisecond, 5*time.Second); ; {
-		err := s.cfg.DeadLetters.DeadLetter(s.cfg.Context, batch[0].from, batch[0].reason, messages)
+		err := s.cfg.DeadLetters.DeadLetter(s.cfg.Context, batch[0].from, batch[0].reason, messages, moves.Move{})
 		if err == nil || mq.RefusalOf(err) != 0 {
+			return
+		}
+		if outcomes, partial := errors.AsType[mq.Outcomes](err); partial {
+			messages = toRetry(messages, outcomes)
+		}
+		if len(messages) == 0 {
 			return
 		}
 		select {

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/moves"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
@@ -24,7 +25,9 @@ type graveyard struct {
 	failures int
 }
 
-func (g *graveyard) DeadLetter(_ context.Context, _ *mq.Queue, why mq.DeathReason, messages []*mq.Message) error {
+func (g *graveyard) DeadLetter(
+	_ context.Context, _ *mq.Queue, why mq.DeathReason, messages []*mq.Message, _ moves.Move,
+) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.failures--; g.failures >= 0 {

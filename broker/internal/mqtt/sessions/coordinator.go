@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/moves"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
 	"github.com/flotilla-log/flotilla/broker/replicas"
@@ -36,6 +37,7 @@ type coordinator struct {
 	newFrom    atomic.Uint64
 	storedFull *pool.Warning
 	crossed    sync.Map // the IDs of the due wills that crossWills has handled
+	gate       *moves.Gate
 	tallies    tallies
 	survey     survey
 	linksTurn  chan struct{} // see withLinks
@@ -45,9 +47,11 @@ type coordinator struct {
 type hosted struct {
 	*service.Leadership[coordinator]
 	machine *machine
+	gate    *moves.Gate
 }
 
 func (h *hosted) Machine() service.Machine { return h.machine }
+func (h *hosted) Moves() *moves.Gate       { return h.gate }
 func (h *hosted) TopicsChanged()           {}
 func (h *hosted) CarriesPayloads()         {}
 
@@ -55,10 +59,10 @@ var _ service.PayloadCarrier = (*hosted)(nil)
 
 // NewService returns the service of mqtt.StateTopic's partition.
 func (s *Service) NewService(h *replicas.Replica) service.Service {
-	m := newMachine()
+	m, gate := newMachine(), new(moves.Gate)
 	return &hosted{service.NewLeadership(h, func(t *service.Term) (*coordinator, func()) {
 		c := &coordinator{Service: s, machine: m, term: t, replica: h, linksTurn: make(chan struct{}, 1),
-			storedFull: pool.NewWarning(s.Route.Logger, storedPool)}
+			storedFull: pool.NewWarning(s.Route.Logger, storedPool), gate: gate}
 		m.journal.Stop()
 		c.newFrom.Store(uint64(s.Route.Metadata.Latest().NextGroup))
 		for _, loop := range []func(context.Context){c.expire, c.followMetadata, c.routeWills, c.forward, c.dispatch} {
@@ -66,7 +70,7 @@ func (s *Service) NewService(h *replicas.Replica) service.Service {
 		}
 		t.Go(func() { c.followLinks(t.Context()) })
 		return c, m.journal.Stop
-	}), m}
+	}), m, gate}
 }
 
 func (s *Service) coordinator() (*coordinator, error) {

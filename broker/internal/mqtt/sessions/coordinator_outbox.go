@@ -65,6 +65,14 @@ func (c *coordinator) routeDue(ctx context.Context, wills []*state.Entry) (err e
 		}
 		changes = append(changes, change)
 	}
+	end, err := c.gate.Begin(ctx)
+	if err != nil {
+		return err
+	}
+	defer end()
+	if c.term.Over() {
+		return c.term.Ended()
+	}
 	c.crossWills(ctx, permitted)
 	return c.propose(ctx, changes...)
 }
