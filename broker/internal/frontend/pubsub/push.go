@@ -43,6 +43,8 @@ const (
 	pushesMax = 100
 	// pushWait is how long one receive waits. A change of the subscription cancels it.
 	pushWait = time.Hour
+	// pushGrace is how long a stopping broker waits for the answers to its pushes.
+	pushGrace = 2 * time.Second
 	// Failures make a broker wait before it goes on with a subscription, twice as long each time.
 	pushPauseMin, pushPauseMax = 100 * time.Millisecond, time.Minute
 )
@@ -104,6 +106,8 @@ type pusher struct {
 	waiting *server.Budget
 	polled  polled
 	all     sync.WaitGroup // the goroutines of subscriptions, pollers and pushes
+
+	stopping <-chan struct{} // is closed when the broker stops
 }
 
 func newPusher(b api.Broker, logger hclog.Logger) *pusher {
@@ -127,6 +131,7 @@ type running struct {
 
 // run serves all push subscriptions that there are, until ctx ends.
 func (p *pusher) run(ctx context.Context) {
+	p.stopping = ctx.Done()
 	defer p.client.CloseIdleConnections()
 	defer p.all.Wait()
 	now, changes := map[string]running{}, listing.FollowPushes(p.broker)
@@ -297,9 +302,32 @@ func (s *pushed) reserve(ctx context.Context) (n int) {
 	return n
 }
 
+// withStopGrace returns a context that ends with ctx, or pushGrace later if the broker stops. Another broker would
+// repeat a push that is cancelled before its answer.
+func (p *pusher) withStopGrace(ctx context.Context) (context.Context, context.CancelFunc) {
+	if ctx.Err() != nil {
+		return ctx, func() {}
+	}
+	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() {
+		defer cancel()
+		select {
+		case <-p.stopping:
+			server.Pause(later, pushGrace)
+		default:
+		}
+	})
+	return later, func() {
+		stop()
+		cancel()
+	}
+}
+
 // deliver pushes a message and settles it.
 func (s *pushed) deliver(ctx context.Context, d *api.Delivery) {
-	taken, err := s.post(ctx, d)
+	posting, release := s.withStopGrace(ctx)
+	defer release()
+	taken, err := s.post(posting, d)
 	verdict := api.Settlement{Verb: api.SettleRelease}
 	switch {
 	case ctx.Err() != nil && !taken, errors.Is(err, errBodyDropped):
