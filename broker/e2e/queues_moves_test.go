@@ -110,14 +110,50 @@ func wantEachOnce(c *brokertest.Cluster, topic string, n int) {
 	}
 }
 
-// Each source changes its leader twice: when that stops, and when it takes the leadership back.
-func TestRollingRestartRepeatsNoMove(t *testing.T) {
-	t.Parallel()
-	c := brokertest.Start(t, brokertest.Options{AMQP: true, Tune: func(cfg *broker.Config) {
+func startBridged(t *testing.T) *brokertest.Cluster {
+	return brokertest.Start(t, brokertest.Options{AMQP: true, Tune: func(cfg *broker.Config) {
 		if err := cfg.SetOption("mqtt-addr", "127.0.0.1:0"); err != nil {
 			t.Fatal(err)
 		}
 	}})
+}
+
+// An MQTT client repeats the message that has no acknowledgement, so the queue must not have that one.
+func TestGracefulStopRepeatsNoBridgedMessage(t *testing.T) {
+	t.Parallel()
+	c := startBridged(t)
+	p := dialConfirming(t, c, 1)
+	p.bound("q", mq.TopicExchange, nil)
+	id := c.Leader("q", 0)
+	conn, err := net.Dial("tcp", c.Broker(id).Addr("mqtt"))
+	p.ok(err)
+	defer conn.Close()
+	ask := func(packet []byte) error {
+		_, err := conn.Write(packet)
+		if err == nil {
+			_, err = io.ReadFull(conn, make([]byte, 4))
+		}
+		return err
+	}
+	p.ok(ask([]byte{0x10, 13, 0, 4, 'M', 'Q', 'T', 'T', 4, 0, 0, 0, 0, 1, 'a'}))
+	acknowledged := make(chan int, 1)
+	go func() {
+		for n := 0; ; n++ {
+			if err := ask(fmt.Appendf([]byte{0x32, 13, 0, 1, 'q', 0, 1}, "%08d", n)); err != nil {
+				acknowledged <- n
+				return
+			}
+		}
+	}()
+	p.expect("q", "00000000")
+	c.Stop(id)
+	wantEachOnce(c, "q", <-acknowledged)
+}
+
+// Each source changes its leader twice: when that stops, and when it takes the leadership back.
+func TestRollingRestartRepeatsNoMove(t *testing.T) {
+	t.Parallel()
+	c := startBridged(t)
 	c.CreateTopic("rejected", 1, 3)
 	c.CreateTopic("jobs", 1, 3, "queue", "true", "queue.dead.letter.topic", "rejected")
 	p, via := dialConfirming(t, c, 1), c.Broker(1)
