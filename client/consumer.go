@@ -40,6 +40,7 @@ type Consumer struct {
 	parts   map[TopicPartition]*fetchState
 	topics  map[string]int32 // those that are followed, with the partitions that were assigned of each
 	ready   []*fetchState    // those with data, in the order of their turn
+	turn    int              // records delivered in the present turn
 	streams map[string]*fetchStream
 	session uint64
 	errs    []error

@@ -63,9 +63,9 @@ func TestDecodedRecordsAreTheirOwn(t *testing.T) {
 func TestPolledSliceIsTheCallers(t *testing.T) {
 	k := &Consumer{cfg: consumerConfig{maxPoll: 2}}
 	fs := &fetchState{records: []*Record{{Offset: 0}, {Offset: 1}, {Offset: 2}}}
-	first := k.deliver(fs, nil)
+	first := k.deliver(fs, nil, 2)
 	_ = append(first, &Record{Offset: 99})
-	if second := k.deliver(fs, nil); len(first) != 2 || len(second) != 1 || second[0].Offset != 2 {
+	if second := k.deliver(fs, nil, 2); len(first) != 2 || len(second) != 1 || second[0].Offset != 2 {
 		t.Fatalf("%d records and then %v", len(first), second)
 	}
 }

@@ -16,11 +16,13 @@ import (
 // CodeOffsetOutOfRange and other errors that are not retriable leave the partition where it is until a Seek.
 // After StopAt, the error is io.EOF when nothing is left to read.
 func (k *Consumer) Poll(ctx context.Context) ([]*Record, error) {
-	return k.poll(ctx, nil)
+	return k.poll(ctx, nil, func() ([]*Record, error) { return k.gather(k.cfg.maxPoll) })
 }
 
 // poll is Poll that also returns, with nothing, when interrupt has something to receive.
-func (k *Consumer) poll(ctx context.Context, interrupt <-chan struct{}) ([]*Record, error) {
+func (k *Consumer) poll(
+	ctx context.Context, interrupt <-chan struct{}, gather func() ([]*Record, error),
+) ([]*Record, error) {
 	for {
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -28,7 +30,7 @@ func (k *Consumer) poll(ctx context.Context, interrupt <-chan struct{}) ([]*Reco
 		if k.ctx.Err() != nil {
 			return nil, ErrClosed
 		}
-		rs, err := k.gather()
+		rs, err := gather()
 		if len(rs) > 0 || err != nil {
 			wakeUp(k.notify) // there may be more, for another Poll
 			return rs, err
@@ -43,12 +45,12 @@ func (k *Consumer) poll(ctx context.Context, interrupt <-chan struct{}) ([]*Reco
 	}
 }
 
-// gather takes what is there, partition by partition.
-func (k *Consumer) gather() ([]*Record, error) {
+// gather takes up to limit records of what is there, partition by partition.
+func (k *Consumer) gather(limit int) ([]*Record, error) {
 	k.pollMu.Lock()
 	defer k.pollMu.Unlock()
 	var out []*Record
-	for len(out) < k.cfg.maxPoll {
+	for len(out) < limit {
 		k.mu.Lock()
 		if len(k.errs) > 0 && len(out) == 0 {
 			err := k.errs[0]
@@ -66,7 +68,7 @@ func (k *Consumer) gather() ([]*Record, error) {
 			return out, nil
 		}
 		if len(fs.records) > 0 {
-			out = k.deliver(fs, out)
+			out = k.deliver(fs, out, limit)
 			k.mu.Unlock()
 			continue
 		}
@@ -96,10 +98,10 @@ func (k *Consumer) next() *fetchState {
 	return nil
 }
 
-// deliver moves decoded records to out, as many as there is room for, and lets the next partition have its turn. mu is
-// held.
-func (k *Consumer) deliver(fs *fetchState, out []*Record) []*Record {
-	n := fs.deliverable(min(len(fs.records), k.cfg.maxPoll-len(out)))
+// deliver moves decoded records to out, as many as there is room for. The next partition has its turn after a batch,
+// or after as many records as a Poll returns. mu is held.
+func (k *Consumer) deliver(fs *fetchState, out []*Record, limit int) []*Record {
+	n := fs.deliverable(min(len(fs.records), limit-len(out)))
 	if n == 0 {
 		k.finish(fs)
 		return out
@@ -115,6 +117,11 @@ func (k *Consumer) deliver(fs *fetchState, out []*Record) []*Record {
 		fs.records = nil
 		fs.position = max(fs.position, fs.after)
 	}
+	k.turn += n
+	if len(fs.records) > 0 && max(k.turn, len(out)) < k.cfg.maxPoll {
+		return out
+	}
+	k.turn = 0
 	if len(k.ready) > 1 {
 		k.ready = append(k.ready[1:], fs)
 	}

@@ -26,16 +26,15 @@
 //
 // # Consuming
 //
-// A Consumer reads the partitions that it is told to, each from an offset, a time or an end of the log. A GroupConsumer
-// shares the partitions of topics with the other members of its group, and begins where the group has committed:
+// A GroupConsumer shares the partitions of topics with the other members of its group, and begins where the group has
+// committed. Consume commits only the records that its handler has finished:
 //
 //	g, err := c.NewGroupConsumer("billing", []string{"orders"})
-//	for {
-//		records, err := g.Poll(ctx)
-//		...
-//	}
+//	defer g.Close(context.WithoutCancel(ctx))
+//	err = g.Consume(ctx, func(ctx context.Context, r *client.Record) error { return bill(ctx, r.Value) })
 //
-// Both fetch ahead of Poll, as far as a bound in bytes allows.
+// Poll returns batches instead. A Consumer has no group, and reads the partitions that it is told to, each from an
+// offset, a time or an end of the log. Both fetch ahead, as far as a bound in bytes allows.
 //
 // # Queues
 //

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"os"
+	"os/signal"
 	"time"
 
 	"github.com/flotilla-log/flotilla/client"
@@ -30,6 +32,29 @@ func Example() {
 	fmt.Printf("stored in partition %d at offset %d\n", r.Partition, r.Offset)
 	if err := p.Close(ctx); err != nil {
 		log.Fatal(err)
+	}
+}
+
+// ExampleGroupConsumer handles records until Ctrl-C or a failure. The next run begins at the first unfinished record.
+func ExampleGroupConsumer() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	defer stop()
+	c, err := client.New([]string{"localhost:7070"})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer c.Close()
+	g, err := c.NewGroupConsumer("billing", []string{"orders"})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer g.Close(context.WithoutCancel(ctx))
+	err = g.Consume(ctx, func(_ context.Context, r *client.Record) error {
+		_, err := fmt.Printf("%s\n", r.Value)
+		return err
+	})
+	if err != nil {
+		log.Print(err)
 	}
 }
 
@@ -153,7 +178,8 @@ func ExampleConsumer() {
 	}
 }
 
-func ExampleGroupConsumer() {
+// ExampleGroupConsumer_Poll works on batches, and commits after each.
+func ExampleGroupConsumer_Poll() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	c, err := client.New([]string{"localhost:7070"})

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // GroupConsumer reads the partitions that its group assigns to it, beginning where the group has committed.
+// Most programs call Consume, which commits only what their handler has finished. Poll is for batches and transactions.
 //
 // Rebalances take effect inside Poll: it calls the callbacks and drops partitions there, so records that an earlier
 // Poll returned have been dealt with by then. A program must therefore call Poll again within the rebalance timeout;
@@ -38,7 +40,9 @@ type GroupConsumer struct {
 	interrupt chan struct{} // capacity 1: Poll has something other than records to look at
 	beat      chan struct{} // capacity 1: send a heartbeat now
 
-	pollMu sync.Mutex // held by Poll and Close
+	consuming atomic.Bool // Consume is running
+
+	pollMu sync.Mutex // held by Poll and Close, and by Consume between records
 	// commitMu is held while an automatic commit is made and sent, and for reading while one of the application's is
 	// sent. It comes after pollMu and before mu.
 	commitMu sync.RWMutex
@@ -57,6 +61,10 @@ type GroupConsumer struct {
 	processed  map[TopicPartition]Commit // after what it had returned when it was called again
 	committed  map[TopicPartition]Commit
 	missing    bool // delivered is not to be committed: partitions went, or Rewind failed; until Rewind succeeds
+
+	seeking map[TopicPartition]bool   // applySeeks has yet to lower their offsets
+	begun   map[TopicPartition]Commit // beginnings that the Consumer has forgotten in a Seek
+	current currentRecord
 }
 
 // Commit is an offset to commit: that of the next record to read, with a free text.
@@ -98,6 +106,7 @@ func (c *Client) NewGroupConsumer(group string, topics []string, opts ...GroupOp
 		owned: make(map[TopicPartition]bool), delivered: make(map[TopicPartition]Commit),
 		processed: make(map[TopicPartition]Commit),
 		committed: make(map[TopicPartition]Commit),
+		seeking:   make(map[TopicPartition]bool), begun: make(map[TopicPartition]Commit),
 	}
 	g.ctx, g.cancel = context.WithCancel(c.ctx)
 	g.wg.Go(g.run)
@@ -110,9 +119,29 @@ func (c *Client) NewGroupConsumer(group string, topics []string, opts ...GroupOp
 // An error with a Topic concerns that partition, as with Consumer.Poll. Errors of the membership that no retry will
 // mend (CodeFencedInstance, CodeInconsistentProtocol) are returned from every Poll.
 func (g *GroupConsumer) Poll(ctx context.Context) ([]*Record, error) {
-	g.pollMu.Lock()
+	if err := g.lockPoll(); err != nil {
+		return nil, err
+	}
 	defer g.pollMu.Unlock()
 	g.settle()
+	return g.poll(ctx, g.gather)
+}
+
+// lockPoll takes pollMu, unless Consume is running.
+func (g *GroupConsumer) lockPoll() error {
+	if g.consuming.Load() { // Consume holds pollMu while it waits for records
+		return errConsuming
+	}
+	g.pollMu.Lock()
+	if g.consuming.Load() {
+		g.pollMu.Unlock()
+		return errConsuming
+	}
+	return nil
+}
+
+// poll runs callbacks until gather returns records or an error. pollMu is held.
+func (g *GroupConsumer) poll(ctx context.Context, gather func() ([]*Record, error)) ([]*Record, error) {
 	for {
 		g.runTask(ctx)
 		if g.ctx.Err() != nil {
@@ -121,8 +150,8 @@ func (g *GroupConsumer) Poll(ctx context.Context) ([]*Record, error) {
 		if err := g.failure(); err != nil {
 			return nil, err
 		}
-		rs, err := g.consumer.poll(ctx, g.interrupt)
-		if rs = g.note(rs); len(rs) > 0 || err != nil {
+		rs, err := g.consumer.poll(ctx, g.interrupt, gather)
+		if len(rs) > 0 || err != nil {
 			return rs, err
 		}
 	}
@@ -137,15 +166,16 @@ func (g *GroupConsumer) settle() {
 	}
 }
 
-// note remembers what Poll returns, and drops records of partitions that were lost a moment ago.
-func (g *GroupConsumer) note(rs []*Record) []*Record {
+// gather takes records for Poll and remembers them. Neither a Seek nor the loss of a partition can come in between.
+func (g *GroupConsumer) gather() ([]*Record, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	rs = slices.DeleteFunc(rs, func(r *Record) bool { return !g.owned[r.TopicPartition()] })
+	rs, err := g.consumer.gather(g.cfg.consumer.maxPoll)
+	g.applySeeks()
 	for _, r := range rs {
 		g.delivered[r.TopicPartition()] = r.commit()
 	}
-	return rs
+	return rs, err
 }
 
 func (g *GroupConsumer) failure() error {
@@ -208,9 +238,6 @@ func (g *GroupConsumer) Pause(tps ...TopicPartition) { g.consumer.Pause(tps...) 
 // Resume ends a Pause.
 func (g *GroupConsumer) Resume(tps ...TopicPartition) { g.consumer.Resume(tps...) }
 
-// Seek goes on reading an assigned partition elsewhere. What is committed does not change by that.
-func (g *GroupConsumer) Seek(tp TopicPartition, p Position) error { return g.consumer.Seek(tp, p) }
-
 // Position returns the offset of the next record that Poll will return of a partition; see Consumer.Position.
 func (g *GroupConsumer) Position(tp TopicPartition) (int64, bool) { return g.consumer.Position(tp) }
 
@@ -222,6 +249,9 @@ func (g *GroupConsumer) HighWatermark(tp TopicPartition) (int64, bool) {
 // Close commits, if commits are automatic, what Poll has returned, calls OnRevoked and leaves the group; a static
 // member only falls silent, and keeps its partitions until its session ends. A Poll under way returns ErrClosed. The
 // error is that of the last commit.
+//
+// So a deferred Close commits all records of the last Poll, even if the program has failed at one of them. With
+// Consume, it commits only what the handler has finished, and does not wait for a running handler.
 func (g *GroupConsumer) Close(ctx context.Context) error {
 	var err error
 	g.closing.Do(func() { err = g.close(ctx) })

@@ -11,12 +11,13 @@ import (
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 
-// Commit commits the offsets after all records that Poll has returned.
+// Commit commits the offsets after all records that Poll has returned, or that the handler of Consume has finished.
 func (g *GroupConsumer) Commit(ctx context.Context) error {
+	lookupErr := g.resolveSeeks(ctx)
 	g.mu.Lock()
-	offsets := maps.Clone(g.delivered)
+	offsets := g.committable(g.delivered)
 	g.mu.Unlock()
-	return g.CommitOffsets(ctx, offsets)
+	return cmp.Or(g.CommitOffsets(ctx, offsets), lookupErr)
 }
 
 // commit is the position after the record.
@@ -86,7 +87,9 @@ func (g *GroupConsumer) beginnings() map[TopicPartition]Commit {
 		if _, done := g.committed[tp]; done {
 			continue
 		}
-		if c, ok := g.consumer.beginning(tp); ok {
+		if c, ok := g.begun[tp]; ok {
+			out[tp] = c
+		} else if c, ok := g.consumer.beginning(tp); ok {
 			out[tp] = c
 		}
 	}
@@ -207,7 +210,9 @@ func (g *GroupConsumer) noteCommitted(offsets map[TopicPartition]Commit) {
 // thing to do after a transaction was aborted. It waits for a Poll under way. After an error, no transaction can commit
 // this consumer's offsets until a Rewind has succeeded: they would be behind records that do not count.
 func (g *GroupConsumer) Rewind(ctx context.Context) error {
-	g.pollMu.Lock()
+	if err := g.lockPoll(); err != nil {
+		return err
+	}
 	defer g.pollMu.Unlock()
 	g.mu.Lock()
 	g.missing = true
@@ -224,6 +229,7 @@ func (g *GroupConsumer) Rewind(ctx context.Context) error {
 	begun := g.beginnings()
 	clear(g.delivered)
 	clear(g.processed)
+	clear(g.seeking)
 	g.missing = false
 	for i, a := range starts {
 		if c, ok := begun[TopicPartition{a.Topic, a.Partition}]; ok && a.first {
@@ -246,12 +252,20 @@ func (g *GroupConsumer) stillOwned(offsets map[TopicPartition]Commit) map[TopicP
 	return out
 }
 
+// flush is commitProcessed for callers that can wait for the targets of seeks and for other commits.
+func (g *GroupConsumer) flush(ctx context.Context, tps []TopicPartition, wait bool) error {
+	lookupErr := g.resolveSeeks(ctx)
+	g.commitMu.Lock()
+	defer g.commitMu.Unlock()
+	return cmp.Or(g.commitProcessed(ctx, tps, wait), lookupErr)
+}
+
 // commitProcessed commits what has been dealt with of some partitions, or of all, unless it is committed already.
-// commitMu is held.
-func (g *GroupConsumer) commitProcessed(ctx context.Context, tps []TopicPartition) error {
+// wait is as for commit. commitMu is held.
+func (g *GroupConsumer) commitProcessed(ctx context.Context, tps []TopicPartition, wait bool) error {
 	g.mu.Lock()
 	offsets := g.beginnings()
-	for tp, c := range g.processed {
+	for tp, c := range g.committable(g.processed) {
 		at, done := g.committed[tp]
 		if (!done || at != c) && (tps == nil || slices.Contains(tps, tp)) {
 			offsets[tp] = c
@@ -261,7 +275,7 @@ func (g *GroupConsumer) commitProcessed(ctx context.Context, tps []TopicPartitio
 	if len(offsets) == 0 {
 		return nil
 	}
-	return g.commit(ctx, offsets, false, g.commitOnce)
+	return g.commit(ctx, offsets, wait, g.commitOnce)
 }
 
 // autoCommit is the periodic commit of the member's goroutine; what fails is committed the next time.
@@ -272,7 +286,7 @@ func (g *GroupConsumer) autoCommit() {
 	defer g.commitMu.Unlock()
 	ctx, cancel := context.WithTimeout(g.ctx, g.cfg.sessionTimeout/3) // heartbeats wait meanwhile
 	defer cancel()
-	if err := g.commitProcessed(ctx, nil); err != nil && g.ctx.Err() == nil {
+	if err := g.commitProcessed(ctx, nil, false); err != nil && g.ctx.Err() == nil {
 		g.client.cfg.logger.Warn("automatic commit failed", "group", g.group, "error", err)
 	}
 }

@@ -239,10 +239,11 @@ func (g *GroupConsumer) giveUp(ctx context.Context, tps []TopicPartition) error 
 		return nil
 	}
 	var err error
-	if g.cfg.autoCommit > 0 {
-		g.commitMu.Lock()
-		err = g.commitProcessed(ctx, tps)
-		g.commitMu.Unlock()
+	switch consuming := g.consuming.Load(); {
+	case consuming && g.ctx.Err() == nil: // the last commit of Consume would come too late for these partitions
+		err = g.flush(context.WithoutCancel(ctx), tps, false)
+	case consuming || g.cfg.autoCommit > 0:
+		err = g.flush(ctx, tps, false)
 	}
 	g.cfg.onRevoked(ctx, tps)
 	g.drop(tps)
@@ -266,6 +267,11 @@ func (g *GroupConsumer) forget(tps []TopicPartition) {
 		delete(g.delivered, tp)
 		delete(g.processed, tp)
 		delete(g.committed, tp)
+		delete(g.seeking, tp)
+		delete(g.begun, tp)
+		if g.current.in(tp) {
+			g.current.active = false
+		}
 	}
 }
 

@@ -101,7 +101,8 @@ func (c *groupConfig) validate() error {
 func WithStart(p Position) GroupOption { return groupOption(func(c *groupConfig) { c.start = p }) }
 
 // WithAutoCommit is how often the offsets of records that have been dealt with (a later Poll was called) are committed;
-// they are also committed before partitions are given up. 0 leaves it all to Commit. Default 5 s, Kafka's.
+// they are also committed before partitions are given up. 0 leaves it all to Commit, except that Consume then commits
+// after every record. Default 5 s, Kafka's.
 func WithAutoCommit(every time.Duration) GroupOption {
 	return groupOption(func(c *groupConfig) { c.autoCommit = every })
 }

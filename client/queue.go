@@ -145,6 +145,9 @@ func (m *Message) Release(ctx context.Context, delay time.Duration) error {
 	return m.say(ctx, release(delay))
 }
 
+// Return gives back a message on which no work was begun. The delivery does not count towards the queue's limit.
+func (m *Message) Return(ctx context.Context) error { return m.say(ctx, unseen()) }
+
 // Retry is Release with a delay that grows with each delivery, as the queue's backoff settings say.
 func (m *Message) Retry(ctx context.Context) error { return m.say(ctx, release(-1)) }
 

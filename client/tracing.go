@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// WithTracing makes OpenTelemetry spans of what is sent, of the handlers of queues, and of calls in the course of a
+// WithTracing makes OpenTelemetry spans of what is sent, of handlers, and of calls in the course of a
 // trace. Records carry their trace in the header traceparent (W3C Trace Context), by which brokers and consumers join
 // it, whatever client they use. Default: none, which costs nothing.
 func WithTracing(p trace.TracerProvider) Option {
@@ -94,12 +94,29 @@ func (t *tracing) work(handle Handler) Handler {
 		return handle
 	}
 	return func(ctx context.Context, m *Message) error {
-		ctx, span := t.tracer.Start(m.TraceContext(ctx), "process "+m.Topic,
-			trace.WithSpanKind(trace.SpanKindConsumer), about(m.Topic))
+		ctx, span := t.process(ctx, &m.Record)
 		err := handle(ctx, m)
 		endSpan(span, err)
 		return err
 	}
+}
+
+// consume is work for the handler of GroupConsumer.Consume.
+func (t *tracing) consume(handle func(context.Context, *Record) error) func(context.Context, *Record) error {
+	if t == nil {
+		return handle
+	}
+	return func(ctx context.Context, r *Record) error {
+		ctx, span := t.process(ctx, r)
+		err := handle(ctx, r)
+		endSpan(span, err)
+		return err
+	}
+}
+
+func (t *tracing) process(ctx context.Context, r *Record) (context.Context, trace.Span) {
+	return t.tracer.Start(r.TraceContext(ctx), "process "+r.Topic,
+		trace.WithSpanKind(trace.SpanKindConsumer), about(r.Topic))
 }
 
 // headerCarrier reads and writes the headers of a trace among those of a record.

@@ -126,6 +126,10 @@ func (t *Transaction) CommitOffsets(ctx context.Context, g *GroupConsumer, offse
 	if t.p.txns.open.Load() != t {
 		return ErrNoTransaction
 	}
+	if err := g.readyForTransaction(ctx, offsets == nil); err != nil {
+		t.fail(err)
+		return err
+	}
 	g.mu.Lock()
 	if g.generation < 0 || g.missing {
 		g.mu.Unlock()
@@ -133,7 +137,7 @@ func (t *Transaction) CommitOffsets(ctx context.Context, g *GroupConsumer, offse
 		return errPartitionsLost
 	}
 	if offsets == nil {
-		offsets = g.delivered
+		offsets = g.committable(g.delivered)
 	}
 	all := g.beginnings()
 	maps.Copy(all, offsets)
@@ -160,6 +164,18 @@ func (t *Transaction) CommitOffsets(ctx context.Context, g *GroupConsumer, offse
 	}
 	maps.Copy(t.offsets[g], all)
 	return nil
+}
+
+// readyForTransaction checks that a transaction can commit the member's offsets. polled says that these are the offsets
+// after what Poll has returned.
+func (g *GroupConsumer) readyForTransaction(ctx context.Context, polled bool) error {
+	if g.consuming.Load() { // Consume commits outside the transaction
+		return errConsuming
+	}
+	if !polled {
+		return nil
+	}
+	return g.resolveSeeks(ctx)
 }
 
 // abortOnlyError is the error of Commit after a failure. It is never retriable, even if its cause was.

@@ -83,3 +83,31 @@ func testLockThatCannotBeExtended(t *testing.T) {
 		}
 	}
 }
+
+func TestWorkAcceptsOnlyFinishedMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, c := connect(t, 1, 1)
+		close(f.Jobs.Hold)
+		ctx, stop := context.WithCancel(testContext(t))
+		defer stop()
+		calls := 0
+		handle := func(job context.Context, _ *client.Message) error {
+			calls++
+			switch calls {
+			case 1:
+				return errHandler
+			case 2:
+				panic(errHandler)
+			case 3:
+				return nil
+			}
+			stop()
+			<-job.Done()
+			return job.Err()
+		}
+		err := c.Queue("t").Work(ctx, client.Chain(handle, client.Recover()), client.WithConcurrency(1))
+		if err != nil || calls != 4 || f.Jobs.Accepted() != 1 {
+			t.Errorf("%d of %d messages are accepted: %v", f.Jobs.Accepted(), calls, err)
+		}
+	})
+}

@@ -214,19 +214,15 @@ func (st *stage) consume(ctx context.Context, m int) (got []stored, err error) {
 		defer cancel()
 		err = errors.Join(err, member.Close(closing))
 	}()
-	for {
-		records, err := member.Poll(ctx)
-		if ctx.Err() != nil {
-			return got, nil
-		}
-		if err != nil {
-			return got, fmt.Errorf("member %d: %w", m+1, err)
-		}
-		for _, r := range records {
-			got = append(got, fromRecord(r))
-		}
-		st.consumed.Add(int64(len(records)))
+	err = member.Consume(ctx, func(_ context.Context, r *client.Record) error {
+		got = append(got, fromRecord(r))
+		st.consumed.Add(1)
+		return nil
+	})
+	if err != nil {
+		return got, fmt.Errorf("member %d: %w", m+1, err)
 	}
+	return got, nil
 }
 
 func fromRecord(r *client.Record) stored {

@@ -16,6 +16,7 @@ type Jobs struct {
 
 	mu               sync.Mutex
 	given, settled   int
+	accepted         int
 	openMax          int // the most messages that were given out and not settled
 	calls, callsMost int // of Settle at the same time
 	extensions       []*pb.Settlement
@@ -26,6 +27,13 @@ func (j *Jobs) Seen() (open, settles int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.openMax, j.callsMost
+}
+
+// Accepted counts the messages that workers have accepted.
+func (j *Jobs) Accepted() int {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.accepted
 }
 
 // Extensions are those that workers have asked for.
@@ -61,6 +69,9 @@ func (j *Jobs) Settle(ctx context.Context, req *pb.SettleMessagesRequest) (*pb.S
 	j.calls++
 	j.callsMost = max(j.callsMost, j.calls)
 	for _, s := range req.GetSettlements() {
+		if s.GetAccept() != nil {
+			j.accepted++
+		}
 		if s.GetExtend() != nil {
 			j.extensions = append(j.extensions, s)
 		}
