@@ -270,6 +270,7 @@ func TestBlackBox(t *testing.T) {
 	b.checkFormats()
 	b.checkRejections()
 	b.checkHangup()
+	b.checkBrokenPipe()
 	b.checkQueue()
 	b.checkDiagnosis()
 	b.cli(cli.ExitRefused, "log", "verify", b.dataDir(0))

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
@@ -289,12 +288,12 @@ func queueReceiveCommand(a *cli.App) *cobra.Command {
 				return cli.UsageErrorf("--matching needs a program")
 			}
 			if len(args) == 1 {
-				return receiveMessages(cmd.Context(), a, args[0], o)
+				return a.DeferBrokenPipe(func() error { return receiveMessages(cmd.Context(), a, args[0], o) })
 			}
 			if o.count > 0 || o.wait > 0 || o.format != "" {
 				return cli.UsageErrorf("--count, --wait and --format cannot be used with a program")
 			}
-			return work(cmd.Context(), a, args[0], args[1:], o)
+			return a.DeferBrokenPipe(func() error { return work(cmd.Context(), a, args[0], args[1:], o) })
 		},
 	}
 	fs := cmd.Flags()
@@ -326,14 +325,8 @@ func receiveMessages(ctx context.Context, a *cli.App, queue string, o receiveOpt
 			if err != nil || len(messages) == 0 {
 				return err
 			}
-			if err := printLocked(ctx, out, messages, o.lock); err != nil {
-				return err
-			}
-			var g errgroup.Group
-			for _, m := range messages {
-				g.Go(func() error { return m.Accept(context.WithoutCancel(ctx)) })
-			}
-			if err := g.Wait(); err != nil {
+			printed, err := printLocked(ctx, out, messages, o.lock)
+			if err := settlePrinted(ctx, messages, printed, err); err != nil {
 				return err
 			}
 			n += len(messages)
@@ -345,7 +338,7 @@ func receiveMessages(ctx context.Context, a *cli.App, queue string, o receiveOpt
 // printLocked prints messages, and extends their locks for as long as that takes: whoever reads the output may be slow.
 func printLocked(
 	ctx context.Context, out *recordcmd.RecordWriter, messages []*client.Message, lock time.Duration,
-) error {
+) (printed int, _ error) {
 	lasts := lock
 	if lock == 0 { // as the queue says
 		lasts = time.Until(messages[0].LockedUntil)
@@ -370,12 +363,12 @@ func printLocked(
 			all.Wait()
 		}
 	})
-	for _, m := range messages {
+	for i, m := range messages {
 		if err := out.Write([]*client.Record{&m.Record}); err != nil {
-			return err
+			return i, err
 		}
 	}
-	return nil
+	return len(messages), nil
 }
 
 // receiveWithin receives at most so many messages. It returns none, and no error, if --wait is over or the command was

@@ -89,7 +89,7 @@ func ConsumeCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			o.decodeSet = cmd.Flags().Changed("decode")
-			return runConsume(cmd.Context(), a, args[0], o)
+			return a.DeferBrokenPipe(func() error { return runConsume(cmd.Context(), a, args[0], o) })
 		},
 	}
 	fs := cmd.Flags()
@@ -197,6 +197,9 @@ func runConsume(ctx context.Context, a *cli.App, topic string, o ConsumeOptions)
 		filterWith(ctx, a, c.Admin(), out, filters)
 		o.selectByTime(out)
 		err = Pump(ctx, source, out, o.count)
+		if group, ok := source.(*GroupSource); ok && cli.IsBrokenPipe(err) {
+			clear(group.dirty) // the reader may have left these records in the pipe
+		}
 		closing = source.Close()
 		return err
 	}, a.ExplainWaits())
