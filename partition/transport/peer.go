@@ -215,6 +215,9 @@ func (t *Transport) dial(addr raft.ServerAddress, purpose purpose) (*conn, error
 		return fail(err)
 	}
 	noDelay(nc)
+	if purpose != purposeSnapshot { // its receiver may pause for SnapshotTimeout
+		limitUnacknowledged(nc, t.cfg.WriteTimeout)
+	}
 	if t.cfg.Security != nil {
 		nc = t.cfg.Security.Client(nc, string(addr))
 	}

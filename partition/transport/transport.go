@@ -92,7 +92,7 @@ type Config struct {
 	SnapshotTimeout time.Duration // longest pause within a snapshot, and for restoring it: 30 s
 	DialTimeout     time.Duration // connect and handshake: 2 s
 	ComplainAfter   time.Duration // a broker that is Alive may be out of reach for so long before that is logged: 15 s
-	WriteTimeout    time.Duration // one write into a connection, besides the transit: 10 s
+	WriteTimeout    time.Duration // one write into a connection, besides the transit; also for TCP's acknowledgement: 10 s
 	PingEvery       time.Duration // something is sent on a control connection at least this often: 200 ms
 	SilentAfter     time.Duration // a peer whose control connection brings nothing for so long is gone: 1 s
 	ClaimEvery      time.Duration // between two rounds of claims, which tell followers who leads them: 500 ms
@@ -143,8 +143,9 @@ func (c *Config) setDefaults() {
 	}
 }
 
-// keepAlive finds a dead peer on a connection that is idle by nature within about 20 s.
-var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 3 * time.Second, Count: 3}
+// keepAlive finds a dead peer on a connection that is idle by nature within about 10 s. Where limitUnacknowledged
+// applies, its limit replaces Count, so several probes must fit into the default WriteTimeout.
+var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: time.Second, Count: 5}
 
 func (c *Config) validate() error {
 	switch {

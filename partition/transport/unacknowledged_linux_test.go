@@ -1,0 +1,53 @@
+package transport
+
+import (
+	"context"
+	"errors"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"golang.org/x/sys/unix"
+)
+
+// dropPackets makes a socket discard all that arrives, before TCP can acknowledge it.
+func dropPackets(t *testing.T, nc net.Conn) {
+	raw, err := nc.(*net.TCPConn).SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	dropAll := &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
+	controlErr := raw.Control(func(fd uintptr) {
+		err = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, dropAll)
+	})
+	if err := errors.Join(controlErr, err); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestForgottenConnectionIsDialledAgain(t *testing.T) {
+	const limit, quick, slow = time.Second, 1, 2
+	f, ctx := newFleet(t), testContext(t)
+	a := f.start("1", func(c *Config) { c.Dial, c.WriteTimeout = nil, limit })
+	b := f.start("2")
+	b.Handle(quick, func(context.Context, raft.ServerAddress, []byte) ([]byte, error) { return nil, nil })
+	b.Handle(slow, func(context.Context, raft.ServerAddress, []byte) ([]byte, error) {
+		<-time.After(3 * limit)
+		return nil, nil
+	})
+	if _, err := a.Call(ctx, "2", slow, nil); err != nil {
+		t.Fatalf("a call whose handler is slow: %v", err)
+	}
+	for _, c := range b.conns("1") {
+		if c.purpose == purposeCall {
+			dropPackets(t, c.nc)
+		}
+	}
+	if _, err := a.Call(ctx, "2", quick, nil); !errors.Is(err, ErrConnLost) {
+		t.Fatalf("a call on the forgotten connection: %v, want ErrConnLost", err)
+	}
+	if _, err := a.Call(ctx, "2", quick, nil); err != nil {
+		t.Fatalf("the next call: %v", err)
+	}
+}
