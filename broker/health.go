@@ -40,7 +40,7 @@ func (b *Broker) healthView() health.View {
 	return nil
 }
 
-func (b *Broker) isUnavailable(id api.BrokerID) bool { return b.healthView().Of(id).Unavailable }
+func (b *Broker) endsLeases(id api.BrokerID) bool { return b.healthView().Of(id).EndsLeases() }
 
 // isClosed is true from the moment when the calls to a hanging broker are failed, so that no further one gets stuck.
 func (b *Broker) isClosed(id api.BrokerID) bool {
@@ -136,9 +136,12 @@ func (b *Broker) divertClients(own *health.Report) {
 		}
 	}
 	for protocol, front := range b.fronts {
-		if protocol.Audience == server.AnyBroker || protocol.Audience == server.Leaders && own.Closed {
+		switch {
+		case protocol.Audience == server.Leased:
+			front.Divert(refusal, own.EndsLeases())
+		case protocol.Audience == server.AnyBroker, protocol.Audience == server.Leaders && own.Closed:
 			front.Divert(refusal, own.Unavailable)
-		} else {
+		default:
 			front.Divert(nil, false)
 		}
 	}

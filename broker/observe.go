@@ -40,7 +40,7 @@ func (b *Broker) observe() metrics.State {
 	s.FollowerCommits = b.transport.FollowerCommits()
 	s.SpareBuffers = b.buffers.Bytes()
 	b.observeHealth(&s)
-	if !b.healthView().Of(b.cfg.ID).DiskHangs() { // replicas hold locks while they wait for the disk
+	if !b.healthView().Of(b.cfg.ID).MayBlock() {
 		b.replicas.Observe(&s)
 		b.observeGroups(&s)
 	}

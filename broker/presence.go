@@ -16,9 +16,9 @@ func (b *Broker) openPresence() *presence.Detector {
 	return d
 }
 
-// presenceOf counts an unavailable broker as absent. It has disconnected its clients, so its leases should expire soon.
+// presenceOf counts a broker that has given up its leases as absent, so that they expire soon.
 func (b *Broker) presenceOf(id api.BrokerID) presence.State {
-	if b.isUnavailable(id) {
+	if b.endsLeases(id) {
 		return presence.Absent
 	}
 	return b.presence.Of(id)

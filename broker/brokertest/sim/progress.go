@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/health"
 	"github.com/flotilla-log/flotilla/broker/wake"
 )
 
@@ -21,15 +23,17 @@ const (
 // prober is a client that repeats a small piece of work, a round, and measures how long each round takes. It has no
 // timeout of its own: it tries again only when its client library returns an error.
 type prober struct {
-	kind  string
-	home  *Node // the broker that it connects to first
-	round func(ctx context.Context, n int) error
-	close func()        // may be nil
-	due   chan struct{} // asks for another round
+	kind   string
+	home   *Node // the broker that it connects to first
+	round  func(ctx context.Context, n int) error
+	close  func()        // may be nil
+	due    chan struct{} // asks for another round
+	leased bool          // its connection has state, so a sick broker disconnects it last
 
-	mu      sync.Mutex
-	rounds  []timedRound
-	lastErr error // of the round that is under way
+	mu       sync.Mutex
+	rounds   []timedRound
+	lastErr  error // of the round that is under way
+	firstErr error // of all rounds
 }
 
 // timedRound is one round with all its retries. end is zero while it is under way.
@@ -71,6 +75,7 @@ func (p *prober) attempt(ctx context.Context, n int) (succeeded bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.lastErr = err
+	p.firstErr = cmp.Or(p.firstErr, err)
 	if err == nil {
 		p.rounds[n].end = time.Now()
 	}
@@ -102,6 +107,9 @@ func (p *prober) completed(since time.Time) error {
 
 // stalled returns an error if a round has taken longer than the limit since a time.
 func (p *prober) stalled(since time.Time, limit time.Duration) error {
+	if p.leased {
+		limit += health.LeaseGrace
+	}
 	all := p.latencies(since)
 	if len(all) == 0 || slices.Max(all) <= limit {
 		return nil
@@ -110,6 +118,16 @@ func (p *prober) stalled(since time.Time, limit time.Duration) error {
 	defer p.mu.Unlock()
 	took := slices.Max(all).Round(milli)
 	return errors.Join(fmt.Errorf("the %s has waited for %s; the limit is %s", p, took, limit), p.lastErr)
+}
+
+// keptState returns an error if the prober's connection has state, and has ever failed.
+func (p *prober) keptState() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.leased && p.firstErr != nil {
+		return fmt.Errorf("the %s has lost its connection: %w", p, p.firstErr)
+	}
+	return nil
 }
 
 // probers are all probers of one fault.

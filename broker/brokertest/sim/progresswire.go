@@ -134,7 +134,7 @@ func (s site) connectedProber(kind string, port int, open func(context.Context, 
 		serial++
 		return trip(ctx, s.body(serial))
 	}
-	return &prober{kind: kind, home: s.brokers[0], round: func(ctx context.Context, _ int) error {
+	return &prober{kind: kind, home: s.brokers[0], leased: true, round: func(ctx context.Context, _ int) error {
 		at := s.brokers[turn%len(s.brokers)]
 		err := attempt(ctx, at)
 		if err == nil {

@@ -50,6 +50,8 @@ type sickness struct {
 	steady bool
 	// fatal says that the victim may end itself.
 	fatal bool
+	// short says that no client with state may lose its connection.
+	short bool
 }
 
 // serveProtocols gives a broker the default timings, a coordinator partition for each broker, and more listeners.
@@ -139,6 +141,9 @@ func (e *episode) run(rng *rand.Rand) (err error) {
 		return fmt.Errorf("after the fault: %w", err)
 	}
 	r.checked(checkedReturns, 1)
+	if e.short {
+		return e.probers.check((*prober).keptState)
+	}
 	return nil
 }
 

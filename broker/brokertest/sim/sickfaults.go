@@ -26,6 +26,18 @@ var sicknesses = map[string]func(r *run, s Step, roles []*Node) sickness{
 	"slow-links":     slowLinks,
 	"cut-links":      failedLinks(func(s *linkState, failed bool) { s.cut = failed }),
 	"blocked-links":  failedLinks(func(s *linkState, failed bool) { s.blocked = failed }),
+	"disk-pause":     briefly(hangingDisk),
+	"network-pause":  briefly(failedLinks(func(s *linkState, failed bool) { s.cut = failed })),
+}
+
+// briefly makes a fault end after Step.For, whether or not the cluster has dealt with it.
+func briefly(fault func(*run, Step, []*Node) sickness) func(*run, Step, []*Node) sickness {
+	return func(r *run, s Step, roles []*Node) sickness {
+		k := fault(r, s, roles)
+		k.limit = 0
+		k.short = true
+		return k
+	}
 }
 
 func sickDisk(s Step, roles []*Node) sickness {

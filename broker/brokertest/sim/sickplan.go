@@ -21,6 +21,8 @@ var sickScenarios = []Plan{
 	sickPlan("receives-from-one", Step{Fault: "cut-links", What: "a>b b>a b>c"}),
 	sickPlan("sends-to-one", Step{Fault: "cut-links", What: "a>b b>a c>a"}),
 	sickPlan("cut-off", Step{Fault: "cut-links", What: "a>b b>a b>c c>b"}),
+	sickPlan("disk-pause", Step{Fault: "disk-pause", What: "a"}),
+	sickPlan("network-pause", Step{Fault: "network-pause", What: "a>b b>a a>c c>a b>c c>b"}),
 }
 
 // sickPlan makes a plan with Sick. A fault lasts until all its checks have passed, and at least for Step.For.

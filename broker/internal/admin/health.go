@@ -43,7 +43,7 @@ func (ad *Admin) runs(id api.BrokerID) bool {
 // isKnownSick reports whether a broker may not answer, for a cause that the status names already.
 func (ad *Admin) isKnownSick(id api.BrokerID) bool {
 	view := ad.cfg.Health()
-	return view.Of(id).DiskHangs() || view.Of(id).Unavailable || view.LinkFailed(ad.route.ID, id)
+	return view.Of(id).MayBlock() || view.Of(id).Unavailable || view.LinkFailed(ad.route.ID, id)
 }
 
 // dropStaleLeaders removes the leaders that this broker cannot confirm while it gets no changes of the metadata.

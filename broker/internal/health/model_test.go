@@ -26,7 +26,7 @@ type modelBroker struct {
 	table    table
 	own      Report
 
-	latency, stalled                      time.Duration
+	latency, stalled, stuckRead           time.Duration
 	hangs, crashed, frozen, manual, leads bool
 	written                               int64
 	delay                                 time.Duration // of its links
@@ -80,6 +80,7 @@ func (m *model) decide(id int, b *modelBroker) {
 		disk:      disktime.Sample{Stalled: b.stalled, Latency: b.latency, InUse: true, BytesPerSecond: b.written},
 		automatic: !m.off, manual: b.manual, shortOfCPU: func() bool { return b.shortOfCPU },
 		leads: b.leads, synced: b.rule.awaitsMetadata() && !b.staleMetadata}
+	o.disk.StuckRead = b.stuckRead
 	b.contacts = b.contacts.observe(o, peers, len(m.brokers), func(id api.BrokerID) presence.State {
 		if m.brokers[id].frozen {
 			return presence.Stalled

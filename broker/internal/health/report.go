@@ -63,8 +63,8 @@ type Report struct {
 	Sequence uint64
 	Age      time.Duration
 
-	// Stalled and Latency are those of a disktime.Sample. PeerLatency is the latency that a majority achieves.
-	Stalled, Latency, PeerLatency time.Duration
+	// Stalled, StuckRead and Latency are those of a disktime.Sample. PeerLatency is the latency that a majority achieves.
+	Stalled, StuckRead, Latency, PeerLatency time.Duration
 	// BytesPerSecond is the rate at which the broker writes to its disk.
 	BytesPerSecond int64
 	// WantsProbes asks idle brokers to measure their disks for a comparison.
@@ -87,11 +87,15 @@ type Report struct {
 	// Recovering, it returns in ReturnsIn.
 	Aside               bool
 	AsideFor, ReturnsIn time.Duration
-	// Unavailable says that it has also disconnected the clients whose requests it would have to forward.
-	Unavailable bool
-	// Closed says that it serves no clients at all.
-	Closed bool
+	// Unavailable says that it has also disconnected the clients whose requests it would have to forward. Closed says
+	// that it has disconnected those that look for leaders too.
+	Unavailable, Closed bool
+	// KeepsLeases exempts the clients whose connections have state, such as exclusive queues and wills.
+	KeepsLeases bool
 }
+
+// EndsLeases reports whether the broker has given up its leases, and has disconnected the clients that they hold.
+func (r *Report) EndsLeases() bool { return r.Unavailable && !r.KeepsLeases }
 
 // hasFindings reports whether operators and all other brokers need to know of the report.
 func (r *Report) hasFindings() bool {
@@ -131,4 +135,6 @@ func reportFields(f *calls.Fields, r *Report) {
 	calls.Int(f, &r.BytesPerSecond)
 	calls.Int(f, &r.RoundTrip)
 	calls.Int(f, &r.PeerRoundTrip)
+	calls.Bool(f, &r.KeepsLeases)
+	calls.Int(f, &r.StuckRead)
 }

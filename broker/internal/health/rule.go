@@ -22,6 +22,10 @@ const (
 	// ask for the new leaders at once, and franz-go does not ask again for about 8 s.
 	closeAfter = time.Second
 
+	// LeaseGrace is how long a broker must have been unable to serve, without a break, before it ends its leases. That
+	// deletes exclusive queues and publishes wills, so it waits about as long as a lease would last by itself.
+	LeaseGrace = 10 * time.Second
+
 	// A disk is slow once its syncs have taken slowLatency, and slowFactor times as long as those of a majority, for
 	// slowAfter. It stays so down to half of the latency and of the factor.
 	slowLatency = 10 * time.Millisecond
@@ -73,7 +77,7 @@ type rule struct {
 	distance distance
 
 	// These are the times for which a condition has held without a break.
-	peersSync, slower, chosen, inService time.Duration
+	peersSync, slower, chosen, inService, unable time.Duration
 
 	hold        time.Duration // of the present or the last time aside
 	holdLeft    time.Duration
@@ -92,6 +96,7 @@ func lasted(before time.Duration, holds bool) time.Duration {
 func (u *rule) decide(o *observation) Report {
 	r := Report{Broker: o.self, Stalled: o.disk.Stalled, Latency: o.disk.Latency, PeerLatency: o.peerLatency(),
 		Unreachable: o.unreachable, FailedLinks: o.failedLinks, Starting: o.starting, BytesPerSecond: o.disk.BytesPerSecond}
+	r.StuckRead = o.disk.StuckRead
 	u.peersSync = lasted(u.peersSync, r.PeerLatency > 0 && r.PeerLatency < suspectAfter)
 	u.slower = lasted(u.slower, u.isSlower(&r) && !o.writesMore())
 	u.distance.observe(o, &r)
@@ -102,6 +107,8 @@ func (u *rule) decide(o *observation) Report {
 	r.Aside = o.allows(r.Fault, r.Fault < Manual && !reconnecting)
 	u.countHold(&r)
 	u.countCatchUp(o, &r)
+	u.unable = lasted(u.unable, r.Aside && r.Fault.preventsService())
+	r.KeepsLeases = u.unable <= LeaseGrace && !u.last.EndsLeases()
 	if r.Fault == Recovering && !r.Aside {
 		r.Fault = None
 	}
@@ -182,7 +189,7 @@ func (u *rule) fault(o *observation) Fault {
 		return FailedLink
 	case o.manual:
 		return Manual
-	case u.slower >= slowAfter:
+	case u.slower >= slowAfter, o.disk.StuckRead > 0:
 		return SlowDisk
 	case u.distance.slower >= slowAfter:
 		return SlowLink

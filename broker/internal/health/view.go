@@ -50,6 +50,9 @@ func (r *Report) Standing() transport.Standing {
 // DiskHangs reports whether whatever needs the broker's disk may wait without end.
 func (r *Report) DiskHangs() bool { return r.Stalled >= hungAfter }
 
+// MayBlock reports whether a replica of the broker may hold its locks without end, while it waits for the disk.
+func (r *Report) MayBlock() bool { return r.DiskHangs() || r.StuckRead > 0 }
+
 // Finding names a sick part of the cluster.
 type Finding struct {
 	Fault Fault
@@ -118,6 +121,9 @@ func (r *Report) describeFault() string {
 	case Recovering:
 		return fmt.Sprintf("it has recovered, and returns in %s", seconds(max(r.ReturnsIn, time.Second)))
 	case SlowDisk:
+		if r.StuckRead > 0 {
+			return fmt.Sprintf("the disk of broker %d has not finished a read for %s", r.Broker, seconds(r.StuckRead))
+		}
 		return fmt.Sprintf("the disk of broker %d is slow: a sync takes %s, against %s on other brokers", r.Broker,
 			milliseconds(max(r.Latency, r.Stalled)), milliseconds(r.PeerLatency))
 	case SlowLink:

@@ -18,6 +18,8 @@ const (
 	Leaders
 	// Operators are never sent away.
 	Operators
+	// Leased is like AnyBroker, for clients that lose state with their connections. They are disconnected last.
+	Leased
 )
 
 // diversion is the time during which a Server sends clients to other brokers.

@@ -18,6 +18,8 @@ const (
 	// brokerAim and linkAim are the longest waits of a probe with a sick broker, and with one failed link.
 	brokerAim = 10 * time.Second
 	linkAim   = 15 * time.Second
+	// leaseGrace is how much longer a sick broker keeps the clients whose connections have state.
+	leaseGrace = 10 * time.Second
 	// progressWithin is the longest wait of a workload, whose clients also wait for locks and their own timeouts. After
 	// the same time, a slow disk must no longer affect latency.
 	progressWithin = 30 * time.Second
@@ -35,10 +37,14 @@ func (e episode) limit(w *workload) time.Duration {
 	case !isProbe:
 		return progressWithin
 	}
+	aim := brokerAim
 	if e.kind == failedLink {
-		return linkAim
+		aim = linkAim
 	}
-	return brokerAim
+	if strings.HasPrefix(name, "amqp") || strings.HasPrefix(name, "mqtt") {
+		aim += leaseGrace
+	}
+	return aim
 }
 
 // longestWait includes the return of the broker.

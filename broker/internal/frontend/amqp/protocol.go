@@ -17,7 +17,7 @@ import (
 
 // Protocol is the entry for the registry.
 var Protocol = &server.Protocol{
-	Name: "amqp", Title: "AMQP 0-9-1 and 1.0", Listener: "AMQP",
+	Name: "amqp", Title: "AMQP 0-9-1 and 1.0", Listener: "AMQP", Audience: server.Leased,
 	Start: func(front *server.Server, h server.Host) error {
 		s := &listener{Server: front, maxBody: min(h.MaxMessageBytes, bodyMax), jms: jms.NewServer(front, h)}
 		front.HandleTCP(s.serve)

@@ -28,7 +28,7 @@ const (
 
 // Protocol is the entry for the registry.
 var Protocol = &server.Protocol{
-	Name: "mqtt", Title: "MQTT", Listener: "MQTT",
+	Name: "mqtt", Title: "MQTT", Listener: "MQTT", Audience: server.Leased,
 	Flags: func(fs *pflag.FlagSet) {
 		fs.Uint32("mqtt-max-connections", 0, "limit on open MQTT connections; 0: 50,000, or fewer with a memory limit")
 		wsconn.OriginsFlag(fs, "mqtt")

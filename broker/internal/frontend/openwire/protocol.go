@@ -15,7 +15,7 @@ import (
 
 // Protocol is the entry for the registry.
 var Protocol = &server.Protocol{
-	Name: "openwire", Title: "ActiveMQ (OpenWire)", Listener: "OPENWIRE",
+	Name: "openwire", Title: "ActiveMQ (OpenWire)", Listener: "OPENWIRE", Audience: server.Leased,
 	Start: func(front *server.Server, h server.Host) error {
 		s := &listener{Server: jms.NewServer(front, h), name: fmt.Sprint("flotilla-", h.ID), release: h.Version}
 		front.HandleTCP(s.serve)

@@ -12,7 +12,7 @@ import (
 
 // Protocol is the entry for the registry.
 var Protocol = &server.Protocol{
-	Name: "stomp", Title: "STOMP", Listener: "STOMP",
+	Name: "stomp", Title: "STOMP", Listener: "STOMP", Audience: server.Leased,
 	Flags: func(fs *pflag.FlagSet) { wsconn.OriginsFlag(fs, "stomp") },
 	Start: start,
 }

@@ -106,7 +106,7 @@ func (f *timedFile) Datasync() error { return f.t.timeSync(f.File.Datasync, fals
 func (f *timedFile) Sync() error     { return f.t.timeSync(f.File.Sync, false) }
 
 func (f *timedFile) ReadAt(b []byte, off int64) (int, error) {
-	defer f.t.begin().end()
+	defer f.t.beginRead().endRead()
 	return f.File.ReadAt(b, off)
 }
 

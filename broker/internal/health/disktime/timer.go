@@ -15,8 +15,8 @@ const (
 	window = 8
 	// syncsKept bounds the durations that are kept between two samples.
 	syncsKept = 16
-	// stuckAfter is the age from which one operation counts as a stall although other syncs finish. A sync of many
-	// files can take some seconds on a healthy disk.
+	// stuckAfter is the age from which one operation is stuck although other syncs finish. That counts as a stall,
+	// unless it is a read. A sync of many files can take some seconds on a healthy disk.
 	stuckAfter = 30 * time.Second
 	// intervalsMax bounds the intervals with unfinished operations. Only the oldest one matters while it lasts.
 	intervalsMax = 256
@@ -26,6 +26,8 @@ const (
 type Sample struct {
 	// Stalled is the time for which an operation has been under way while no sync has finished.
 	Stalled time.Duration
+	// StuckRead is the age of a read that is stuck, or 0. The disk may still store everything.
+	StuckRead time.Duration
 	// Latency is the lower quartile of the recent syncs, or 0 if there were none. Large syncs and a busy processor
 	// delay some syncs, but only a slow disk delays nearly all.
 	Latency time.Duration
@@ -39,11 +41,15 @@ type Sample struct {
 
 // interval is the time between two samples.
 type interval struct {
-	underWay atomic.Int64  // operations that began in the interval
+	underWay atomic.Int64 // operations that began in the interval, other than reads
+	reads    atomic.Int64
 	age      time.Duration // since its end
 }
 
-func (i *interval) end() { i.underWay.Add(-1) }
+func (i *interval) end()     { i.underWay.Add(-1) }
+func (i *interval) endRead() { i.reads.Add(-1) }
+
+func (i *interval) finished() bool { return i.underWay.Load() == 0 && i.reads.Load() == 0 }
 
 // syncs are those that have finished in one interval.
 type syncs struct {
@@ -80,6 +86,12 @@ func (t *Timer) begin() *interval {
 	return i
 }
 
+func (t *Timer) beginRead() *interval {
+	i := t.current.Load()
+	i.reads.Add(1)
+	return i
+}
+
 // Begin notes an operation that bypasses the file system of FS. The caller must call end once.
 func (t *Timer) Begin() (end func()) { return t.begin().end }
 
@@ -112,9 +124,13 @@ func (t *Timer) Sample(step time.Duration) Sample {
 	if !s.Idle {
 		t.sinceSync = 0
 	}
-	s.Stalled = t.ageOperations(step)
-	if s.Stalled < stuckAfter {
-		s.Stalled = min(s.Stalled, t.sinceSync)
+	read, other := t.ageOperations(step)
+	s.Stalled = min(max(read, other), t.sinceSync)
+	if other >= stuckAfter {
+		s.Stalled = max(s.Stalled, other)
+	}
+	if read >= stuckAfter {
+		s.StuckRead = read
 	}
 	if len(t.recent) == window {
 		t.recent = slices.Delete(t.recent, 0, 1)
@@ -141,15 +157,21 @@ func (t *Timer) takeFinished() syncs {
 	return finished
 }
 
-// ageOperations returns the age of the oldest operation that is under way, rounded down to whole steps.
-func (t *Timer) ageOperations(step time.Duration) time.Duration {
-	t.unfinished = slices.DeleteFunc(t.unfinished, func(i *interval) bool { return i.underWay.Load() == 0 })
+// ageOperations returns the ages of the oldest read and the oldest other operation, rounded down to whole steps.
+func (t *Timer) ageOperations(step time.Duration) (read, other time.Duration) {
+	t.unfinished = slices.DeleteFunc(t.unfinished, (*interval).finished)
 	for _, i := range t.unfinished {
 		i.age += step
+		if i.reads.Load() > 0 {
+			read = max(read, i.age)
+		}
+		if i.underWay.Load() > 0 {
+			other = max(other, i.age)
+		}
 	}
 	if len(t.unfinished) < intervalsMax {
 		ended := t.current.Swap(&interval{})
 		t.unfinished = append(t.unfinished, ended)
 	}
-	return t.unfinished[0].age
+	return read, other
 }

@@ -48,7 +48,13 @@ func TestOperationsUnderWay(t *testing.T) {
 			stalled("while other syncs finish", after(timer, 1), 0)
 			after(timer, 23)
 			probe()
-			stalled("stuck", after(timer, 1), stuckAfter)
+			want := Sample{Stalled: stuckAfter}
+			if op == vfs.OpRead {
+				want = Sample{StuckRead: stuckAfter}
+			}
+			if s := after(timer, 1); s.Stalled != want.Stalled || s.StuckRead != want.StuckRead {
+				t.Errorf("%v, stuck: %+v, want %+v", op, s, want)
+			}
 			close(held)
 			synctest.Wait()
 			stalled("finished", after(timer, 1), 0)
