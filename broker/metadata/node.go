@@ -107,6 +107,7 @@ type Node struct {
 	bootstrapping sync.Mutex
 	level         atomic.Int32 // see Level
 	failed        atomic.Bool
+	transferTerm  atomic.Uint64 // in which this node last began to transfer its leadership
 
 	completing           sync.Mutex
 	complete, completeOf *State // the last result of State, and its indexed form

@@ -103,16 +103,25 @@ func (n *Node) TransferLeadership(ctx context.Context) error {
 	if !n.IsLeader() || len(n.voters()) < 2 {
 		return nil
 	}
-	err := waitFuture(ctx, n.beginTransfer())
+	transfer, err := n.beginTransfer()
+	if err == nil {
+		err = waitFuture(ctx, transfer)
+	}
 	if err != nil && n.IsLeader() {
 		return fmt.Errorf("metadata group: hand over leadership: %w", err)
 	}
 	return nil
 }
 
+var errNoSuccessor = errors.New("no other voter has all entries")
+
 // beginTransfer prefers the most advanced voter that is reachable and in service. Raft would choose by the log alone,
 // and refuses proposals while it waits for its choice.
-func (n *Node) beginTransfer() raft.Future {
+//
+// A transfer that has timed out can leave a request with raft's goroutine for that follower. A second transfer then
+// blocks behind it, and raft refuses proposals even in later terms. Raft makes no such request for a follower that has
+// all entries, so a further transfer in a term goes only to one of those.
+func (n *Node) beginTransfer() (raft.Future, error) {
 	var best raft.Server
 	var bestMatch uint64
 	for _, s := range n.configuration().Servers {
@@ -122,8 +131,13 @@ func (n *Node) beginTransfer() raft.Future {
 			best, bestMatch = s, f.Match
 		}
 	}
-	if best.ID == "" {
-		return n.raft.LeadershipTransfer()
+	term := n.raft.CurrentTerm()
+	previous := n.transferTerm.Swap(term)
+	if previous == term && bestMatch < n.raft.LastIndex() {
+		return nil, errNoSuccessor
 	}
-	return n.raft.LeadershipTransferToServer(best.ID, best.Address)
+	if best.ID == "" {
+		return n.raft.LeadershipTransfer(), nil
+	}
+	return n.raft.LeadershipTransferToServer(best.ID, best.Address), nil
 }
