@@ -249,8 +249,6 @@ const (
 	// TableColumns: the columns of Iceberg tables that older brokers would not fill, such as those of keys.
 	TableColumns Level = 11
 
-	// Levels up to 11 are released and frozen. New features take level 12 until that is released too.
-
 	// DelayedRouting: a message to a delayed-message exchange waits in a queue, and is routed when it is due.
 	DelayedRouting Level = 12
 
@@ -265,6 +263,8 @@ const (
 
 	// TableKeyIDs: new upsert tables compare decoded keys, in a column that older brokers would not fill.
 	TableKeyIDs Level = 12
+
+	// Levels up to 12 are released and frozen. New features take level 13 until that is released too.
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.
