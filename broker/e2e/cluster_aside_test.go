@@ -9,9 +9,11 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 func TestOperatorSetsABrokerAside(t *testing.T) {
@@ -74,6 +76,25 @@ func TestOperatorSetsABrokerAside(t *testing.T) {
 	}
 	c.AwaitPreferred("t")
 	c.Eventually("broker 2 is ready", c.Broker(2).CaughtUp)
+}
+
+func TestOlderBrokerCannotBeSetAside(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{Tune: func(cfg *broker.Config) {
+		if cfg.ID == 3 {
+			cfg.Seams.Levels = feature.Range{Oldest: feature.Oldest, Newest: 11}
+		}
+	}})
+	ctx, cancel := c.Context()
+	defer cancel()
+	req := api.AlterBrokerRequest{Broker: 3, Set: map[string]string{metadata.SetAside: "true"}}
+	if err := c.Broker(1).AlterBroker(ctx, req); api.CodeOf(err) != api.CodeInvalidConfig {
+		t.Errorf("the older broker: %v", err)
+	}
+	req.Broker = 2
+	if err := c.Broker(1).AlterBroker(ctx, req); err != nil {
+		t.Errorf("an upgraded broker: %v", err)
+	}
 }
 
 // TestCutOffBrokerVouchesOnlyForItsOwnPartitions has a broker that keeps its Kafka and gRPC clients, because it has the

@@ -19,6 +19,9 @@ import (
 // The settings of this broker: those of metadata.BrokerSettings, which can be altered while it runs, over what its
 // configuration says, and some that are only told.
 
+// setAsideLevel is the feature level of the first release that obeys metadata.SetAside.
+const setAsideLevel = 12
+
 // value is the text of a setting in effect: altered at run time, else as configured.
 func (ad *Admin) value(key, configured string) string {
 	if v, ok := ad.node.Latest().BrokerValue(ad.route.ID, key); ok {
@@ -225,6 +228,10 @@ func (ad *Admin) AlterBroker(ctx context.Context, req api.AlterBrokerRequest) er
 	}
 	if err := ad.checkBrokerSettings(req.Set); err != nil {
 		return err
+	}
+	if b := s.Brokers[req.Broker]; b != nil && req.Set[metadata.SetAside] == "true" && b.Levels.Newest < setAsideLevel {
+		return api.Errorf(api.CodeInvalidConfig, "%s: broker %d runs a release without this setting: upgrade it first",
+			metadata.SetAside, b.ID)
 	}
 	if req.ValidateOnly {
 		_, _, err := metadata.Next(s, s.Version+1, cmd)
