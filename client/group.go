@@ -62,7 +62,7 @@ type GroupConsumer struct {
 	committed  map[TopicPartition]Commit
 	missing    bool // delivered is not to be committed: partitions went, or Rewind failed; until Rewind succeeds
 
-	seeking map[TopicPartition]bool   // applySeeks has yet to lower their offsets
+	seeking map[TopicPartition]bool   // no record was delivered since a Seek
 	begun   map[TopicPartition]Commit // beginnings that the Consumer has forgotten in a Seek
 	current currentRecord
 }
@@ -171,8 +171,8 @@ func (g *GroupConsumer) gather() ([]*Record, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	rs, err := g.consumer.gather(g.cfg.consumer.maxPoll)
-	g.applySeeks()
 	for _, r := range rs {
+		g.endSeek(r)
 		g.delivered[r.TopicPartition()] = r.commit()
 	}
 	return rs, err

@@ -118,8 +118,8 @@ func (g *GroupConsumer) gatherOne() ([]*Record, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	rs, err := g.consumer.gather(1)
-	g.applySeeks()
 	for _, r := range rs {
+		g.endSeek(r)
 		g.current = currentRecord{active: true, tp: r.TopicPartition(), offset: r.Offset, next: r.commit()}
 	}
 	return rs, err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 )
 
 // Seek goes on reading an assigned partition elsewhere. It commits nothing itself. After a Seek back, the records from
@@ -28,30 +29,27 @@ func (g *GroupConsumer) Seek(tp TopicPartition, p Position) error {
 	if hasStart {
 		g.begun[tp] = start
 	}
-	if p.kind != posLatest { // which is before no record that was read
+	if p.kind == posLatest { // which is before no record that was read
+		delete(g.seeking, tp)
+	} else {
 		g.seeking[tp] = true
 	}
-	g.applySeeks()
 	return nil
 }
 
-// applySeeks lowers the offsets that wait for a commit to the targets of seeks, where those are known. mu is held.
-func (g *GroupConsumer) applySeeks() {
-	for tp := range g.seeking {
-		target, known := g.consumer.seekTarget(tp)
-		if !known {
-			continue
-		}
-		delete(g.seeking, tp)
-		if c, ok := g.delivered[tp]; ok {
-			g.delivered[tp] = c.atMost(target)
-		}
-		if c, ok := g.processed[tp]; ok {
-			g.processed[tp] = c.atMost(target)
-		}
-		if g.current.in(tp) {
-			g.current.next = g.current.next.atMost(target)
-		}
+// endSeek is called for each delivered record. Until the first one, the target of a seek only limits what is committed,
+// so that another Seek can undo it. mu is held.
+func (g *GroupConsumer) endSeek(r *Record) {
+	tp := r.TopicPartition()
+	if !g.seeking[tp] {
+		return
+	}
+	delete(g.seeking, tp)
+	if c, ok := g.delivered[tp]; ok {
+		g.delivered[tp] = c.atMost(r.Offset)
+	}
+	if c, ok := g.processed[tp]; ok {
+		g.processed[tp] = c.atMost(r.Offset)
 	}
 }
 
@@ -62,18 +60,23 @@ func (c Commit) atMost(offset int64) Commit {
 	return Commit{Offset: offset, LeaderEpoch: -1, partition: c.partition}
 }
 
-// committable copies delivered or processed, without the partitions in which the target of a seek is still unknown.
-// mu is held.
+// committable copies delivered or processed, up to the targets of seeks. It leaves out a partition whose target is
+// still unknown. mu is held.
 func (g *GroupConsumer) committable(offsets map[TopicPartition]Commit) map[TopicPartition]Commit {
-	g.applySeeks()
 	out := maps.Clone(offsets)
 	for tp := range g.seeking {
-		delete(out, tp)
+		target, known := g.consumer.seekTarget(tp)
+		if c, ok := out[tp]; ok && known {
+			out[tp] = c.atMost(target)
+		} else {
+			delete(out, tp)
+		}
 	}
 	return out
 }
 
-// resolveSeeks looks up the unknown targets of seeks, so that the next commit can include their partitions.
+// resolveSeeks looks up the unknown targets of seeks, so that the next commit can include their partitions. It leaves
+// half of the time to that commit.
 func (g *GroupConsumer) resolveSeeks(ctx context.Context) error {
 	g.mu.Lock()
 	tps := slices.Collect(maps.Keys(g.seeking))
@@ -83,6 +86,10 @@ func (g *GroupConsumer) resolveSeeks(ctx context.Context) error {
 	}
 	ctx, cancel := g.client.bounded(ctx)
 	defer cancel()
+	if deadline, ok := ctx.Deadline(); ok {
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		defer cancel()
+	}
 	var err error
 	for _, tp := range tps {
 		err = errors.Join(err, g.consumer.resolve(ctx, tp))

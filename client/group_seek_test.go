@@ -106,6 +106,15 @@ func TestSeekWithUnknownTargetCommitsOnlyOtherPartitions(t *testing.T) {
 			t.Error("Commit has left a partition out without an error")
 		}
 		wantCommitted(t, f, -1, 10)
+
+		fill(f, 1, 1, 5)
+		pollN(t, g, 5)
+		hurried, cancel := context.WithTimeout(context.Background(), commitEvery)
+		defer cancel()
+		if g.Commit(hurried) == nil {
+			t.Error("Commit with a deadline has left a partition out without an error")
+		}
+		wantCommitted(t, f, -1, 15)
 	})
 }
 
@@ -122,4 +131,19 @@ func TestSeekKeepsTheBeginning(t *testing.T) {
 		time.Sleep(2 * commitEvery)
 		wantCommitted(t, f, 10)
 	})
+}
+
+func TestSeekCanBeUndone(t *testing.T) {
+	for _, back := range []client.Position{client.AtOffset(100), client.Latest()} {
+		run(t, fmt.Sprint(back), func(t *testing.T) {
+			f, c := connect(t, 1, 1)
+			fillAll(f, 1, 100)
+			g := newMember(t, c)
+			pollN(t, g, 100)
+			succeeds(t, g.Seek(partitionZero, client.AtOffset(0)))
+			succeeds(t, g.Seek(partitionZero, back))
+			succeeds(t, g.Close(testContext(t)))
+			wantCommitted(t, f, 100)
+		})
+	}
 }
