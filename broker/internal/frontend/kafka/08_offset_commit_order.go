@@ -58,7 +58,11 @@ type commitOrder struct {
 }
 
 // beginCommit waits for the commits that must precede a request. conn.release ends what it begins.
-func (c *conn) beginCommit(r *request, req *kmsg.OffsetCommitRequest) {
+//
+// It returns false for the first commit of a connection that has failed. No other connection has waited for this one,
+// so the client may have stored a later offset already.
+func (c *conn) beginCommit(r *request, req *kmsg.OffsetCommitRequest) (inOrder bool) {
+	wasListed := len(c.order.listed) > 0
 	who := committer{c.session.Principal, maphash.String(committerSeed, req.Group),
 		maphash.String(committerSeed, req.MemberID)}
 	conns, first := c.s.committers.add(c, who)
@@ -78,6 +82,12 @@ func (c *conn) beginCommit(r *request, req *kmsg.OffsetCommitRequest) {
 	committed := make(chan struct{})
 	r.committed = committed
 	c.order.latest.Store(&committed)
+	if wasListed {
+		return true
+	}
+	c.awaitAnswers()
+	defer c.inflight.Release(1) // the request takes its place later
+	return !c.writesEnded
 }
 
 // hungUp reports whether the client has gone. Unless exact is set, it saves the system call while read would notice.

@@ -124,6 +124,29 @@ func TestWaitingCommitsDoNotReplaceALaterOne(t *testing.T) {
 	}
 }
 
+func TestFirstCommitOfAFailedConnectionDoesNotReplaceALaterOne(t *testing.T) {
+	s := newSlowCommits(t)
+	joining := make(chan struct{})
+	held, release := context.WithCancel(t.Context())
+	defer release()
+	s.fake.mu.Lock()
+	s.fake.join = func(context.Context, api.JoinRequest) (api.JoinResult, error) {
+		close(joining)
+		<-held.Done()
+		return api.JoinResult{}, nil
+	}
+	s.fake.mu.Unlock()
+	old, next := dial(t, s.addr), dial(t, s.addr)
+	old.sendUnread(&kmsg.JoinGroupRequest{Group: "g"})
+	<-joining
+	_ = old.conn.(*net.TCPConn).SetLinger(0)
+	_ = old.conn.Close()
+	s.awaitHangUp(t)
+	next.commit(commitOf(1, 0, 50, ""))
+	release()
+	s.expect(t, 50, next)
+}
+
 func TestLastCommitOfAClosedConnectionIsStored(t *testing.T) {
 	s := newSlowCommits(t)
 	w := s.stall(t)

@@ -559,7 +559,10 @@ func (c *conn) handle(r *request) bool {
 		return returned
 	}
 	if commit, ok := r.msg.(*kmsg.OffsetCommitRequest); ok {
-		c.beginCommit(r, commit)
+		if inOrder := c.beginCommit(r, commit); !inOrder {
+			c.release(r)
+			return false
+		}
 		if queued := c.queueCommit(r); queued {
 			return true
 		}
