@@ -274,6 +274,48 @@ func TestDeadLettersBehindFullQueue(t *testing.T) {
 	awaitStuck(c, 0)
 }
 
+func TestTransferRepeatsNoDeadLetterBehindBacklogLimit(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{AMQP: true})
+	ctx, b := t.Context(), c.Broker(1)
+	c.CreateTopic("slow", 1, 3, "queue", "true", "segment.bytes", "65536", "max.unsettled.bytes", "131072")
+	backlog := 0
+	c.Eventually("the backlog reaches its limit", func() error {
+		sent, err := b.SendMessages(ctx, "slow", []api.Message{{Value: fmt.Appendf(nil, "%40000d", backlog)}})
+		if err == nil {
+			err = sent[0].Err
+		}
+		if err == nil {
+			backlog++
+		}
+		if api.CodeOf(err) != api.CodeStorageFull {
+			return fmt.Errorf("the queue has %d messages: %v", backlog, err)
+		}
+		return nil
+	})
+	p := dialConfirming(t, c, 1)
+	p.bound("q", "amq.direct",
+		amqp.Table{"x-message-ttl": 0, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "slow"})
+	p.send("q", "+", "waiting")
+	awaitStuck(c, 1)
+
+	old := c.Leader("q", 0)
+	next := old%3 + 1
+	target := api.ReassignPartition{TopicPartition: api.TopicPartition{Topic: "q"},
+		Replicas: []api.BrokerID{next, next%3 + 1, old}}
+	p.ok(errors.Join(b.Reassign(ctx, api.ReassignRequest{Partitions: []api.ReassignPartition{target}})...))
+	c.Eventually("the leadership moves", func() error {
+		if c.Leader("q", 0) != next {
+			return errors.New("it has not")
+		}
+		return nil
+	})
+	_, err := b.AlterTopic(ctx, api.AlterTopicRequest{Name: "slow", Set: map[string]string{"max.unsettled.bytes": "0"}})
+	p.ok(err)
+	p.send("q", "+", "last")
+	wantEachOnce(c, "slow", backlog+2)
+}
+
 func TestClientsCannotBlockDelayedMessages(t *testing.T) {
 	t.Parallel()
 	c := brokertest.Start(t, brokertest.Options{AMQP: true, Brokers: 1})

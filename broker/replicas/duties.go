@@ -259,6 +259,9 @@ func (h *Replica) preferLeader(r *partition.Replica) time.Duration {
 		h.duties.preferredSince = time.Time{}
 		return every
 	}
+	if gate := h.moveGate(); gate != nil && gate.Stuck() {
+		return every
+	}
 	now := time.Now()
 	if h.duties.preferredSince.IsZero() {
 		h.duties.preferredSince, h.duties.turn = now, time.Time{}

@@ -32,6 +32,7 @@ type Gate struct {
 	stopped bool
 	active  map[chan struct{}]struct{} // each is closed when its move ends
 	resumed chan struct{}              // is closed when the last pause ends
+	overdue <-chan struct{}            // of the last move that has outlasted a wait
 }
 
 // Begin waits until the Gate is open, and begins a move. The caller must then check that it still leads.
@@ -131,10 +132,26 @@ func (g *Gate) drain(ctx context.Context, limit time.Duration) bool {
 		select {
 		case <-ended:
 		case <-ctx.Done():
+			g.mu.Lock()
+			g.overdue = ended
+			g.mu.Unlock()
 			return false
 		}
 	}
 	return true
+}
+
+// Stuck reports whether a move that has outlasted a Pause is still in progress. Another Pause would probably delay the
+// other moves in vain.
+func (g *Gate) Stuck() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	select {
+	case <-g.overdue:
+		return false
+	default:
+		return g.overdue != nil
+	}
 }
 
 func (g *Gate) anyActive() <-chan struct{} {

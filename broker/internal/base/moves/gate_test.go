@@ -43,3 +43,16 @@ func TestStuckMoveDelaysAStopOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestMoveIsStuckFromAFailedPauseToItsEnd(t *testing.T) {
+	var g Gate
+	end, _ := g.TryBegin()
+	before := g.Stuck()
+	resume, _ := g.Pause(t.Context(), 0)
+	resume()
+	during := g.Stuck()
+	end()
+	if before || !during || g.Stuck() {
+		t.Errorf("stuck before the pause: %t, after it: %t, after the move: %t", before, during, g.Stuck())
+	}
+}

@@ -28,6 +28,21 @@ type letter struct {
 	due     bool // it is a scheduled message that has become due
 
 	overLimit bool // see progress.interrupt
+	// move is set if this is its message's only copy. An interruption can then withdraw it without causing a repeat.
+	move *moves.Move
+}
+
+// allowWithdrawal sets letter.move.
+func allowWithdrawal(letters []letter, messages int, move *moves.Move) {
+	copies := make([]int, messages)
+	for _, l := range letters {
+		copies[l.index]++
+	}
+	for i, l := range letters {
+		if copies[l.index] == 1 {
+			letters[i].move = move
+		}
+	}
 }
 
 // attemptFailed reports whether an error that is not retriable still lets the topic accept the next attempt.
@@ -69,6 +84,7 @@ func (s *Service) DeadLetter(
 	if err != nil {
 		return err
 	}
+	allowWithdrawal(letters, len(messages), &move)
 	p := newProgress(move, outcomes, keep)
 	var refusal readOnlyRefusal
 	began := time.Now()
@@ -87,10 +103,15 @@ func (s *Service) DeadLetter(
 			switch full := mq.RefusalOf(c.errs[i]) == mq.Full; {
 			case c.errs[i] == nil:
 				s.noteStored(ctx, p, l)
+			case errors.Is(c.errs[i], moves.ErrInterrupted):
+				outcomes[l.index] = moves.ErrInterrupted
 			case l.unroutable(c.errs[i]):
 				s.reportDrop(l, c.errs[i])
 			case full && (!insist || l.Queue.Settings.Overflow == mq.RejectPublishDeadLetter):
-				p.routed[l.index] = p.routed[l.index] || l.Queue.Settings.DeadLetterExchange != nil
+				if l.Queue.Settings.DeadLetterExchange != nil {
+					p.routed[l.index] = true
+					p.begun[l.index] = true
+				}
 			case l.refusedByVolatile(c.errs[i]):
 				s.reportDrop(l, c.errs[i])
 			case !insist && api.CodeOf(c.errs[i]) == api.CodeMessageTooLarge: // it would block the later dead letters
@@ -236,6 +257,16 @@ type collector struct {
 	errs    []error
 	count   atomic.Int64
 	done    chan struct{}
+}
+
+// interrupted reports whether an entry is a moved message that should stay in its source.
+func (e entry) interrupted() bool {
+	c, moved := e.receipt.publisher.(*collector)
+	if !moved {
+		return false
+	}
+	move := c.letters[e.receipt.sequence].move
+	return move != nil && move.Interrupted()
 }
 
 func (c *collector) Blocked(string) {}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/moves"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
@@ -17,6 +18,7 @@ import (
 // stall follows each attempt that was refused for lack of space. No attempt is in flight.
 func (p *producer) stall(since time.Time) {
 	p.blockPublishers()
+	p.withdrawInterrupted()
 	full := time.Since(since) >= mq.FullDiskWait && p.diskFull()
 	p.s.mu.Lock()
 	p.o.diskFull = full
@@ -60,32 +62,60 @@ func (p *producer) diskFull() bool {
 
 // failFast gives an outcome to the entries whose publishers do not wait for space.
 func (p *producer) failFast() {
-	for entries := p.s.take(p.o, 0, batchBytes); entries != nil; entries = p.s.take(p.o, 0, batchBytes) {
-		p.batches = append(p.batches, &batch{entries: entries})
-	}
+	p.takeAll()
+	failsFast := func(e entry) bool { return mq.FailsFast(e.receipt.publisher) }
 	inDoubt := p.inDoubt()
 	for _, b := range p.batches {
 		if inDoubt {
 			b.abandon()
 		} else {
-			p.withdraw(b)
+			p.withdraw(b, failsFast, errDiskFull)
 		}
 	}
+	p.dropEmpty()
+}
+
+// withdrawInterrupted leaves moved messages to the next leader of their source, which would otherwise repeat them.
+func (p *producer) withdrawInterrupted() {
+	p.s.mu.Lock()
+	waiting := p.o.waiting // other goroutines only append
+	p.s.mu.Unlock()
+	found := slices.ContainsFunc(waiting, entry.interrupted)
+	for _, b := range p.batches {
+		found = found || slices.ContainsFunc(b.entries, entry.interrupted)
+	}
+	if !found || bool(p.inDoubt()) {
+		return
+	}
+	p.takeAll()
+	for _, b := range p.batches {
+		p.withdraw(b, entry.interrupted, func(*mq.Queue) error { return moves.ErrInterrupted })
+	}
+	p.dropEmpty()
+}
+
+func (p *producer) takeAll() {
+	for entries := p.s.take(p.o, 0, batchBytes); entries != nil; entries = p.s.take(p.o, 0, batchBytes) {
+		p.batches = append(p.batches, &batch{entries: entries})
+	}
+}
+
+func (p *producer) dropEmpty() {
 	p.batches = slices.DeleteFunc(p.batches, func(b *batch) bool { return len(b.entries) == 0 })
 }
 
 // withdraw fails and removes entries. No batch may be in doubt, because the others get new sequence numbers.
-func (p *producer) withdraw(b *batch) {
+func (p *producer) withdraw(b *batch, chosen func(entry) bool, cause func(*mq.Queue) error) {
 	var failed []entry
 	b.entries = slices.DeleteFunc(b.entries, func(e entry) bool {
-		fails := mq.FailsFast(e.receipt.publisher)
+		fails := chosen(e)
 		if fails {
 			failed = append(failed, e)
 		}
 		return fails
 	})
 	if len(failed) > 0 {
-		p.s.finish(p.o, failed, errDiskFull(failed[0].Queue))
+		p.s.finish(p.o, failed, cause(failed[0].Queue))
 	}
 }
 
