@@ -116,10 +116,11 @@ func lastReleaseLevel(t *testing.T) (level int) {
 
 func upgrade(tr *trial) {
 	from, level := *olderBinary, cmp.Or(*olderLevel, lastReleaseLevel(tr.t))
-	tr.t.Log("the upgrade begins at feature level", level)
 	if from == "" {
+		level = min(level, int(feature.Newest)-1) // or the upgrade would change nothing
 		from = buildAtLevel(tr.t, level)
 	}
+	tr.t.Log("the upgrade begins at feature level", level)
 	tr.states = slices.DeleteFunc(tr.states, func(st *state) bool { return st.newest && level < 10 })
 	e := tr.begin(from)
 	c := e.cluster
