@@ -32,7 +32,7 @@ func (m *model) keepsLeases(d time.Duration) {
 	}
 }
 
-func TestShortOutagesEndNoLease(t *testing.T) {
+func TestBrokerGivesUpNoLeaseInAShortOutage(t *testing.T) {
 	for name, begin := range outages {
 		t.Run(name, func(t *testing.T) {
 			m := newModel(t, 3)

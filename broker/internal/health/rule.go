@@ -23,7 +23,7 @@ const (
 	closeAfter = time.Second
 
 	// LeaseGrace is how long a broker must have been unable to serve, without a break, before it ends its leases. That
-	// deletes exclusive queues and publishes wills, so it waits about as long as a lease would last by itself.
+	// deletes exclusive queues and publishes wills, so it waits about as long as it does for the answer to a renewal.
 	LeaseGrace = 10 * time.Second
 
 	// A disk is slow once its syncs have taken slowLatency, and slowFactor times as long as those of a majority, for
