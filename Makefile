@@ -175,7 +175,7 @@ proto-check: check-go ## Check that the generated gRPC code is up to date
 	@GO='$(GO)' BUF='$(BUF)' ./scripts/verify/proto-check
 
 ##@ Inject faults
-.PHONY: sim chaos soak fuzz fuzz-kafka test-overload test-stall test-stall-short
+.PHONY: sim chaos soak bin/soak ordinary ordinary-short fuzz fuzz-kafka test-overload test-stall test-stall-short
 
 sim: check-go ## Simulate whole clusters under random faults on a virtual clock; SIM_TIME=5m, SEED= or SIM=name repeats one, RUNS= times, SIM=sick or links has lasting faults, STALLS=1 injects goroutine stalls
 	$(GO) test $(if $(STALLS),-overlay "$$($(GO) run ./scripts/verify/stalls bin/stalls)") -count=1 -timeout 0 -v ./broker/brokertest/sim -run '^TestSchedules$$' -sim.time $(SIM_TIME) -sim.runs $(RUNS) $(if $(SEED),-sim.seed $(SEED)) $(if $(SIM),-sim.scenario $(SIM)) $(ARGS)
@@ -184,10 +184,24 @@ chaos: build ## Inject faults into real brokers and check the result; SCENARIO=k
 	@$(GO) build -o bin/chaos ./scripts/chaos
 	@./bin/chaos -flotilla bin/flotilla -scenario $(SCENARIO) -time $(TIME) $(if $(SEED),-seed $(SEED)) $(if $(REPEAT),-repeat $(REPEAT)) $(if $(FROM),-from $(FROM)) $(ARGS)
 
-soak: $(if $(SHORT_EXPIRY),check-go,build) ## Run clients of every protocol under operator steps and kills; SOAK_TIME=20m, SEED=, ARGS=-h for more
-	@cd scripts/chaos/soak && $(GO) build -o ../../../bin/soak .
+bin/soak: check-go
+	@$(GO) -C scripts/chaos/soak build -o '$(CURDIR)/$@' .
+
+soak: $(if $(SHORT_EXPIRY),,build) bin/soak ## Run clients of every protocol under operator steps and kills; SOAK_TIME=20m, SEED=, ARGS=-h for more
 	@$(if $(SHORT_EXPIRY),overlay=$$($(GO) -C scripts/chaos/soak run ./shortexpiry '$(CURDIR)' '$(CURDIR)/bin/shortexpiry') && $(GO) build -overlay "$$overlay" -o bin/shortexpiry/flotilla ./cmd/flotilla)
 	@./bin/soak -flotilla bin/$(if $(SHORT_EXPIRY),shortexpiry/)flotilla -time $(SOAK_TIME) $(if $(SEED),-seed $(SEED)) $(ARGS)
+
+ORDINARY = ./bin/soak -ordinary -flotilla bin/flotilla -seed $(or $(SEED),1) $(ARGS)
+
+ordinary: build bin/soak ## Check that well-behaved applications come through everyday events unharmed; FROM=commit or binary compares with a release (needs Java, Maven and Python; some events need root)
+	@./scripts/conformance/kafka/setup java-driver python
+	@test -x bin/ordinary-python/bin/pip || python3 -m venv bin/ordinary-python
+	@bin/ordinary-python/bin/pip install --quiet --disable-pip-version-check --requirement scripts/chaos/soak/programs/requirements.txt
+	@$(if $(FROM),from=$$(GO='$(GO)' ./scripts/verify/release-binary '$(FROM)') && $(ORDINARY) -from "$$from",$(ORDINARY))
+
+ordinary-short: build bin/soak ## Run the part of ordinary that CI runs, in under two minutes (needs Python)
+	@./scripts/conformance/kafka/setup python
+	@$(ORDINARY) -short
 
 fuzz: check-go ## Run each fuzz target for FUZZ_EACH=1m; PKGS= and FUZZ=pattern select targets
 	@GO='$(GO)' ./scripts/verify/fuzz '$(FUZZ_EACH)' '$(FUZZ)' $(PKGS)

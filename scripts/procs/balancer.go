@@ -13,6 +13,7 @@ type Balancer struct {
 	listener net.Listener
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup
+	excluded sync.Map // bool, by the index of the backend
 }
 
 // NewBalancer listens on a free loopback port.
@@ -41,12 +42,19 @@ func NewBalancerAt(addr string, backends []string) (*Balancer, error) {
 // Addr is the address for clients.
 func (b *Balancer) Addr() string { return b.listener.Addr().String() }
 
+// SetExcluded keeps new connections away from a backend, as a failed health check would, or admits them again.
+func (b *Balancer) SetExcluded(backend int, excluded bool) { b.excluded.Store(backend, excluded) }
+
 func (b *Balancer) forward(ctx context.Context, front net.Conn, backends []string, turn int) {
 	defer func() { _ = front.Close() }()
 	ctx, hangUp := context.WithCancel(ctx)
 	defer hangUp()
 	for i := range backends {
-		back, err := new(net.Dialer).DialContext(ctx, "tcp", backends[(turn+i)%len(backends)])
+		backend := (turn + i) % len(backends)
+		if excluded, _ := b.excluded.Load(backend); excluded == true {
+			continue
+		}
+		back, err := new(net.Dialer).DialContext(ctx, "tcp", backends[backend])
 		if err != nil {
 			continue
 		}

@@ -28,9 +28,12 @@ type cluster struct {
 	credentials
 	binary      string
 	enduring    bool           // this is the endurance run
-	net         *netns.Network // nil unless this is the run with sick brokers
+	ordinary    bool           // this is the ordinary run
+	short       bool           // this is its short form
+	outages     outages        // of the ordinary run
+	net         *netns.Network // nil unless the run makes links fail
 	cgroups     cgroups        // empty unless this is the noisy run
-	round       atomic.Int64   // of that run: the number of the fault
+	round       atomic.Int64   // advances when the clients of roam are to connect anew
 	procs       *procs.Cluster
 	remote      *procs.Cluster // the other end of the mirrors; nil without that workload
 	client      *client.Client // of the super user
@@ -51,7 +54,7 @@ type cluster struct {
 	addrs       map[string][]string // of each broker, by the NAME in --NAME-addr
 	undisturbed atomic.Bool         // no client error is expected
 
-	// firstViolation fails the endurance or noisy run at its end, so that the measurements are completed.
+	// firstViolation fails an endurance, noisy or ordinary run at its end, so that the measurements are completed.
 	firstViolation atomic.Pointer[error]
 
 	ports    ports.Lease
@@ -61,7 +64,8 @@ type cluster struct {
 
 func newCluster(o options, fail func(error)) (_ *cluster, err error) {
 	binary, limited := o.binary, o.noisy
-	c := &cluster{binary: binary, enduring: o.endurance, fail: fail, members: []int{0, 1, 2}}
+	c := &cluster{binary: binary, enduring: o.endurance, ordinary: o.ordinary, short: o.short, fail: fail,
+		members: []int{0, 1, 2}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, c.close())
@@ -81,7 +85,7 @@ func newCluster(o options, fail func(error)) (_ *cluster, err error) {
 	}
 	listeners := c.ports.Addrs
 	var hosts func(int) procs.Addresses
-	if o.sick {
+	if netns.Entered() {
 		c.net, err = netns.New(brokersMax)
 		if err != nil {
 			return nil, err
@@ -140,9 +144,7 @@ func newCluster(o options, fail func(error)) (_ *cluster, err error) {
 		"rabbitmq-http": listeners[12*brokersMax : 13*brokersMax]}
 	c.procs, err = procs.NewCluster(procs.Config{
 		Binary: binary, Brokers: brokersMax, Expect: replicas, Kafka: true, Metrics: limited || c.enduring,
-		Hosts: hosts,
-		Extra: []string{"--offsets-partitions=3", "--compare-every=10s", "--scrub-every=20s", "--preferred-after=5s",
-			"--auto-create-topics=false", "--shutdown-timeout=2m", "--object-store=file://" + c.objectDir},
+		Hosts: hosts, Extra: c.brokerFlags(),
 		Wrap: func(i int, argv []string) []string {
 			for name, addrs := range c.addrs {
 				argv = append(argv, "--"+name+"-addr", addrs[i])
@@ -155,6 +157,8 @@ func newCluster(o options, fail func(error)) (_ *cluster, err error) {
 			}
 			if o.sick {
 				argv = c.isolatedCommand(i, argv)
+			} else if c.net != nil {
+				argv = c.net.Wrap(i, argv)
 			}
 			return append(argv, "--tls-dir", c.tlsDir("broker", i+1), "--rack", rackOf(i))
 		},
@@ -168,6 +172,22 @@ func newCluster(o options, fail func(error)) (_ *cluster, err error) {
 	c.admin = c.client.Admin()
 	return c, nil
 }
+
+func (c *cluster) brokerFlags() []string {
+	if c.ordinary {
+		return []string{"--memory-limit=1GiB", "--shutdown-timeout=2m"}
+	}
+	return []string{"--offsets-partitions=3", "--compare-every=10s", "--scrub-every=20s", "--preferred-after=5s",
+		"--auto-create-topics=false", "--shutdown-timeout=2m", "--object-store=file://" + c.objectDir}
+}
+
+func (c *cluster) balancers() []*procs.Balancer {
+	return []*procs.Balancer{c.sqs, c.pubsub, c.amqp, c.web, c.registry, c.mqtt, c.stomp, c.openwire,
+		c.kinesis, c.pulsar, c.pulsarAdmin, c.iceberg}
+}
+
+// timed reports whether the run measures how long clients wait.
+func (c *cluster) timed() bool { return c.ordinary || c.net != nil }
 
 func (c *cluster) close() (err error) {
 	if c.client != nil {
@@ -183,8 +203,7 @@ func (c *cluster) close() (err error) {
 		c.watchers.Wait()
 		err = errors.Join(err, c.procs.Close())
 	}
-	for _, b := range []*procs.Balancer{c.sqs, c.pubsub, c.amqp, c.web, c.registry, c.mqtt, c.stomp, c.openwire,
-		c.kinesis, c.pulsar, c.pulsarAdmin, c.iceberg} {
+	for _, b := range c.balancers() {
 		if b != nil {
 			b.Close()
 		}
@@ -197,9 +216,13 @@ func (c *cluster) close() (err error) {
 }
 
 // bootstrap starts the cluster. It shortens sessions and locks so that clients recover from a step within seconds.
+// The ordinary run keeps the defaults.
 func (c *cluster) bootstrap(ctx context.Context) error {
 	if err := c.start(ctx, c.members...); err != nil {
 		return err
+	}
+	if c.ordinary {
+		return c.createAppUser(ctx)
 	}
 	err := eventually(ctx, func(ctx context.Context) error {
 		return c.admin.AlterBrokerSettings(ctx, -1, map[string]string{

@@ -25,6 +25,7 @@ func (w *workload) note(err error) {
 		return
 	}
 	w.clientErrors.add(err)
+	w.record(w.incidentOf(err))
 	if w.undisturbed.Load() {
 		w.violation("an error while the noisy tenant is active: %v", err)
 	}

@@ -22,8 +22,9 @@ const (
 // ledger records the messages of one sender and checks what readers receive. Unlike package checker it needs no
 // offsets, so it serves every protocol. The body of a message is its index in the ledger.
 type ledger struct {
-	w     *workload
-	acked *counter
+	w       *workload
+	acked   *counter
+	untimed bool // see untimedLedger
 
 	mu       sync.Mutex // also guards the readers
 	messages []message
@@ -46,9 +47,13 @@ type reader struct {
 	ids        map[int]string       // of the first delivery, by message
 	newest     map[string]int       // the last new message, by key
 	settledAt  map[string]time.Time // by ID
+	lastAt     map[int]time.Time    // of the last delivery, by message; only in the ordinary run
 }
 
 func (w *workload) ledger() *ledger { return &ledger{w: w, acked: w.counter("sent")} }
+
+// untimedLedger is for messages that are rare, or that wait in a backlog. They must only have arrived in the end.
+func (w *workload) untimedLedger() *ledger { return &ledger{w: w, acked: &counter{}, untimed: true} }
 
 // next adds a message and returns its body, and a function to call when the broker has acknowledged it.
 func (l *ledger) next(key string, delay time.Duration) (body string, acknowledged func()) {
@@ -69,7 +74,10 @@ func (l *ledger) next(key string, delay time.Duration) (body string, acknowledge
 // reader adds a reader that must receive new messages after every step, and all messages in the end.
 func (l *ledger) reader(name string, guarantees ...guarantee) *reader {
 	r := l.replay(name, guarantees...)
-	r.progress = l.w.counter(name)
+	if !l.untimed {
+		r.progress = l.w.counter(name)
+	}
+	l.w.readers = append(l.w.readers, r)
 	l.w.atEnd(func(context.Context) error { return r.complete() })
 	return r
 }
@@ -77,7 +85,7 @@ func (l *ledger) reader(name string, guarantees ...guarantee) *reader {
 // replay returns a reader for one pass over stored messages. The caller checks complete.
 func (l *ledger) replay(name string, guarantees ...guarantee) *reader {
 	return &reader{ledger: l, name: name, guarantees: guarantees, progress: &counter{},
-		ids: map[int]string{}, newest: map[string]int{}, settledAt: map[string]time.Time{}}
+		ids: map[int]string{}, newest: map[string]int{}, settledAt: map[string]time.Time{}, lastAt: map[int]time.Time{}}
 }
 
 // received checks a delivery. The ID names the stored copy of the message, and asked is when the request began.
@@ -93,6 +101,9 @@ func (r *reader) received(body, id string, asked time.Time) {
 	m := r.messages[n]
 	firstID, again := r.ids[n]
 	settledAt, settled := r.settledAt[id]
+	if r.w.ordinary {
+		r.recordDelivery(n, id)
+	}
 	switch {
 	case time.Now().Before(m.due):
 		r.w.violation("%s: message %d was delivered %s early", r.name, n, time.Until(m.due))
@@ -118,16 +129,21 @@ func (r *reader) settled(id string) {
 	r.settledAt[id] = time.Now()
 }
 
-// complete returns nil if the reader has received all acknowledged messages.
-func (r *reader) complete() error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	var lost []int
+// missing returns the acknowledged messages that the reader has not received. The caller holds mu.
+func (r *reader) missing() (lost []int) {
 	for n, m := range r.messages {
 		if _, ok := r.ids[n]; m.acked && !ok {
 			lost = append(lost, n)
 		}
 	}
+	return lost
+}
+
+// complete returns nil if the reader has received all acknowledged messages.
+func (r *reader) complete() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	lost := r.missing()
 	if len(lost) > 0 {
 		return fmt.Errorf("%s: %d acknowledged messages are missing, first %v, due at %s", r.name, len(lost),
 			lost[:min(len(lost), 10)], r.messages[lost[0]].due.Format(time.TimeOnly))

@@ -35,6 +35,12 @@ type options struct {
 	sick      bool
 	faults    []string
 	probes    []string
+
+	ordinary     bool
+	short        bool
+	from         string
+	applications []string
+	events       []string
 }
 
 func (o options) logDir() string { return filepath.Join(o.logs, fmt.Sprint(o.seed)) }
@@ -58,6 +64,12 @@ func main() {
 		"instead of the steps, inject each of -faults once and time -probes; needs root, iproute2 and strace")
 	selection(&o.faults, "faults", slices.Sorted(maps.Keys(faults)))
 	selection(&o.probes, "probes", slices.Sorted(maps.Keys(probes)))
+	flag.BoolVar(&o.ordinary, "ordinary", false,
+		"instead of the steps, well-behaved -applications run through everyday -events, and must come to no harm")
+	flag.BoolVar(&o.short, "short", false, "with -ordinary, run the short form, which needs no root and no idle machine")
+	flag.StringVar(&o.from, "from", "", "with -ordinary, the binary of a release to compare with")
+	selection(&o.applications, "applications", slices.Sorted(maps.Keys(applications)))
+	selection(&o.events, "events", eventNames())
 	flag.Parse()
 	if o.sick && !isSet("workloads") {
 		o.workloads = sickWorkloads

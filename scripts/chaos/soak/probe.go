@@ -33,11 +33,16 @@ var probes = map[string]probe{
 	"librdkafka": librdkafkaProbe(),
 	"librdkafka-tuned": librdkafkaProbe("socket.timeout.ms=5000", "socket.connection.setup.timeout.ms=3000",
 		"topic.metadata.refresh.interval.ms=5000"),
-	"amqp":       amqpProbe(amqp.Config{Heartbeat: 10 * time.Second}), // as amqp.Dial sets it
+	"amqp":       amqpProbe(amqpDefaults),
 	"amqp-tuned": amqpProbe(amqp.Config{Heartbeat: 3 * time.Second}),
-	"mqtt":       mqttProbe(30*time.Second, 10*time.Second),
+	"mqtt":       mqttProbe(pahoKeepAlive, pahoPingTimeout),
 	"mqtt-tuned": mqttProbe(4*time.Second, 2*time.Second),
 }
+
+// amqpDefaults are those of amqp.Dial.
+var amqpDefaults = amqp.Config{Heartbeat: 10 * time.Second}
+
+const pahoKeepAlive, pahoPingTimeout = 30 * time.Second, 10 * time.Second
 
 // defaultProbes need only Go.
 var defaultProbes = []string{"amqp", "cli", "franz-go", "go", "mqtt"}
@@ -88,11 +93,6 @@ func goProbe(ctx context.Context, w *workload) error {
 		return err
 	}
 	w.cleanup(func() { _ = producer.Close(ctx) })
-	member, err := c.NewGroupConsumer(w.name, []string{w.name})
-	if err != nil {
-		return err
-	}
-	w.cleanup(func() { _ = member.Close(ctx) })
 	l := w.ledger()
 	w.send(sickPause, func(n int) error {
 		body, acknowledged := l.next(fmt.Sprint(n%replicas), 0)
@@ -103,17 +103,27 @@ func goProbe(ctx context.Context, w *workload) error {
 		return err
 	})
 	r, commits := l.reader("received", inOrder, storedOnce), w.counter("commits")
-	w.loop(sickPause, func(int) error {
-		records, err := member.Poll(ctx)
-		w.note(err)
+	return w.deploy(func() (func(), error) { return startGoMember(w, c, r, commits) })
+}
+
+func startGoMember(w *workload, c *client.Client, r *reader, commits *counter) (stop func(), err error) {
+	member, err := c.NewGroupConsumer(w.name, []string{w.name})
+	if err != nil {
+		return nil, err
+	}
+	step := func(running context.Context) error {
+		records, err := member.Poll(running)
+		if running.Err() == nil {
+			w.note(err)
+		}
 		for _, rec := range records {
 			r.received(string(rec.Value), fmt.Sprint(rec.Offset), time.Now())
 		}
-		err = member.Commit(ctx)
+		err = member.Commit(w.ctx)
 		if err == nil {
 			commits.Add(1)
 		}
 		return err
-	})
-	return nil
+	}
+	return w.instance(sickPause, step, func() { w.note(member.Close(w.ctx)) }), nil
 }

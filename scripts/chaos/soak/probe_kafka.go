@@ -1,16 +1,10 @@
 package main
 
 import (
-	"bufio"
-	"cmp"
 	"context"
-	_ "embed"
+	"crypto/rand"
 	"errors"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -31,103 +25,97 @@ func franzProbe(opts ...kgo.Opt) probe {
 			return err
 		}
 		w.cleanup(producer.Close)
-		member, err := w.dialKafkaWithDefaults(appUser, append(opts, kgo.ConsumerGroup(w.name), kgo.ConsumeTopics(w.name))...)
-		if err != nil {
-			return err
-		}
-		w.cleanup(member.Close)
 		r := w.produceWith(producer, w.name, sickPause).reader("received", inOrder, storedOnce)
 		commits := w.counter("commits")
-		w.loop(sickPause, func(int) error {
-			for _, rec := range w.poll(ctx, member) {
-				r.received(string(rec.Value), recordID(rec), time.Now())
-			}
-			err := member.CommitUncommittedOffsets(ctx)
-			if err == nil {
-				commits.Add(1)
-			}
-			return err
-		})
-		return nil
+		return w.deploy(func() (func(), error) { return startFranzMember(w, r, commits, opts) })
 	}
 }
 
-var (
-	//go:embed programs/Probe.java
-	javaProgram []byte
-	//go:embed programs/probe.py
-	pythonProgram string
-)
-
-// installedClient returns a path in the directory that scripts/conformance/kafka/setup fills.
-func installedClient(path string) string {
-	cache, _ := os.UserCacheDir() // without one, the program fails to start
-	return filepath.Join(cmp.Or(os.Getenv("CONFORMANCE_CACHE"), filepath.Join(cache, "flotilla", "conformance")), path)
+func startFranzMember(w *workload, r *reader, commits *counter, opts []kgo.Opt) (stop func(), err error) {
+	member, err := w.dialKafkaWithDefaults(appUser, append(opts, kgo.ConsumerGroup(w.name), kgo.ConsumeTopics(w.name))...)
+	if err != nil {
+		return nil, err
+	}
+	step := func(running context.Context) error {
+		for _, rec := range w.poll(running, member) {
+			r.received(string(rec.Value), recordID(rec), time.Now())
+		}
+		err := member.CommitUncommittedOffsets(w.ctx)
+		if err == nil {
+			commits.Add(1)
+		}
+		return err
+	}
+	return w.instance(sickPause, step, member.Close), nil
 }
+
+var javaProbeCommand = javaCommand("Probe.java", "-XX:TieredStopAtLevel=1")
 
 func javaProbe(settings ...string) probe {
-	return func(ctx context.Context, w *workload) error {
-		source := filepath.Join(w.certDir, w.name+".java")
-		if err := os.WriteFile(source, javaProgram, 0o600); err != nil {
-			return err
-		}
-		login := fmt.Sprintf("org.apache.kafka.common.security.scram.ScramLoginModule required username=%q password=%q;",
-			appUser, w.password)
-		return runProbeProgram(ctx, w,
-			[]string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", installedClient("java/lib/*"), source},
-			append(settings, "ssl.truststore.type=PEM", "ssl.truststore.location="+w.caFile(), "sasl.jaas.config="+login))
-	}
+	return programProbe{command: javaProbeCommand, settings: settings}.start
 }
 
 func librdkafkaProbe(settings ...string) probe {
-	return func(ctx context.Context, w *workload) error {
-		return runProbeProgram(ctx, w, []string{installedClient("python/bin/python"), "-c", pythonProgram},
-			append(settings, "ssl.ca.location="+w.caFile(), "sasl.username="+appUser, "sasl.password="+w.password))
-	}
+	return programProbe{command: librdkafkaCommand, settings: settings}.start
 }
 
-func (c *credentials) caFile() string { return filepath.Join(c.tlsDir("client", appUser), "ca.crt") }
+// programProbe is a probe in another language. The program prints "ready", and then sends a record for each line
+// "PARTITION BODY" of its input, in a transaction of its own if it has a transactional ID. For the body "oversized" it
+// sends a record that the topic must refuse, and aborts the transaction. It prints "acked BODY" or "failed BODY ERROR",
+// and its consumer prints "received BODY OFFSET" and "committed". It closes its clients when its input ends.
+type programProbe struct {
+	command       kafkaCommand
+	settings      []string
+	transactional bool
+}
 
-// runProbeProgram starts a program with the topic and the client's settings as arguments. The program sends a record
-// for each line "PARTITION BODY" of its input. It prints "acked BODY", "received BODY OFFSET" and "committed". Any
-// other line counts as a client error.
-func runProbeProgram(ctx context.Context, w *workload, argv, settings []string) error {
-	if err := w.createTopic(ctx, w.name, replicas, nil); err != nil {
-		return err
-	}
-	common := []string{w.name, "bootstrap.servers=" + strings.Join(w.procs.KafkaAddrs()[:replicas], ","),
-		"security.protocol=SASL_SSL", "sasl.mechanism=SCRAM-SHA-256"}
-	cmd := exec.CommandContext(ctx, argv[0], slices.Concat(argv[1:], common, settings)...)
-	in, err := cmd.StdinPipe()
+const (
+	// probeRecordLimit is below the clients' own limits, so that it is the broker that refuses a record.
+	probeRecordLimit = "700000"
+	// oversizedEvery is the number of records of which one is oversized in the ordinary run.
+	oversizedEvery = 10
+)
+
+func (p programProbe) start(ctx context.Context, w *workload) error {
+	err := w.createTopic(ctx, w.name, replicas, map[string]string{"max.message.bytes": probeRecordLimit})
 	if err != nil {
 		return err
 	}
-	out, err := cmd.StdoutPipe()
+	out := &probeOutput{reader: w.ledger().reader("received", inOrder, storedOnce), commits: w.counter("commits")}
+	w.atEnd(out.answered)
+	w.atEnd(func(context.Context) error { return out.reader.complete() }) // with the last acknowledgements
+	return w.deploy(func() (func(), error) { return p.startInstance(w, out) })
+}
+
+func (p programProbe) startInstance(w *workload, out *probeOutput) (stop func(), err error) {
+	argv, err := p.command(w)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	cmd.Stderr = cmd.Stdout
-	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("%w; scripts/conformance/kafka/setup installs the clients", err)
+	id, pause := rand.Text(), sickPause
+	if p.transactional {
+		argv = append(argv, "transactional.id="+id)
+		pause *= 3
 	}
-	l := w.ledger()
-	p := &probeOutput{reader: l.reader("received", inOrder, storedOnce), commits: w.counter("commits")}
-	w.send(sickPause, func(n int) error {
-		body, acknowledged := l.next(fmt.Sprint(n%replicas), 0)
-		p.pending.Store(body, acknowledged)
-		_, err := fmt.Fprintln(in, n%replicas, body)
-		return err
-	})
-	w.wg.Go(func() {
-		for lines := bufio.NewScanner(out); lines.Scan(); {
-			w.note(p.handle(lines.Text()))
+	running, err := w.startProgram(append(argv, p.settings...), out.handle)
+	if err != nil {
+		return nil, err
+	}
+	n := 0
+	step := func(context.Context) error {
+		busy := p.transactional && out.answered(w.ctx) != nil
+		if busy || w.draining.Load() {
+			return nil
 		}
-		err := cmd.Wait()
-		if ctx.Err() == nil {
-			w.violation("the program has ended: %v; scripts/conformance/kafka/setup installs the clients", err)
+		n++
+		if w.ordinary && n%oversizedEvery == 0 {
+			return running.tell((n+1)%replicas, "oversized") // the next record goes to the same partition
 		}
-	})
-	return nil
+		body, acknowledged := out.reader.next(fmt.Sprint(id, "/", n%replicas), 0)
+		out.pending.Store(body, acknowledged)
+		return running.tell(n%replicas, body)
+	}
+	return w.instance(pause, step, running.stop), nil
 }
 
 type probeOutput struct {
@@ -141,17 +129,29 @@ func (p *probeOutput) handle(line string) error {
 	body, offset, _ := strings.Cut(rest, " ")
 	switch event {
 	case "acked":
-		acknowledged, ok := p.pending.LoadAndDelete(body)
+		acknowledged, ok := p.pending.Load(body)
 		if !ok {
 			return errors.New(line)
 		}
 		acknowledged.(func())()
+		p.pending.Delete(body)
+	case "failed":
+		p.pending.Delete(body)
+		return errors.New(line)
 	case "received":
 		p.reader.received(body, offset, time.Now())
 	case "committed":
 		p.commits.Add(1)
 	default:
 		return errors.New(line)
+	}
+	return nil
+}
+
+// answered returns nil if the producer has reported the result of each record.
+func (p *probeOutput) answered(context.Context) error {
+	for body := range p.pending.Range {
+		return fmt.Errorf("message %s has no result", body)
 	}
 	return nil
 }

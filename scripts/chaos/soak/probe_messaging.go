@@ -4,8 +4,11 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
+	"strings"
+	"sync"
 	"time"
 
 	mqtt "github.com/eclipse/paho.mqtt.golang"
@@ -14,20 +17,21 @@ import (
 	"github.com/flotilla-log/flotilla/scripts/measure"
 )
 
-// roam runs one connection after the other. After an error, the client connects to the next broker. Before each fault,
+// roam runs one connection after the other. After an error, the client connects to the next broker. In a new round,
 // stay returns false, and the client returns to its home broker. stay also pauses between two messages.
 func (w *workload) roam(listener string, home int, connect func(addr string, stay func() bool) error) {
 	at := home
 	w.loop(retryPause, func(int) error {
-		round := w.round.Load()
+		round, broker, began := w.round.Load(), at, time.Now()
 		err := connect(w.addrs[listener][at], func() bool {
 			return measure.Pause(w.ctx, 2*sickPause) == nil && w.round.Load() == round
 		})
-		at = nextBroker(at)
 		if err == nil {
 			at = home
+			return nil
 		}
-		return err
+		at = nextBroker(at)
+		return sessionError{err, broker, began}
 	})
 }
 
@@ -73,7 +77,7 @@ func amqpProbe(config amqp.Config) probe {
 				})
 			})
 			w.roam("amqp", i, func(addr string, stay func() bool) error {
-				return p.connect(addr, func(ch *amqp.Channel) error { return p.consume(ch, p.queue(i), r, stay) })
+				return p.connect(addr, func(ch *amqp.Channel) error { return p.consume(ch, p.queue(i), r, stay, nil) })
 			})
 		}
 		return nil
@@ -102,7 +106,11 @@ func (p amqpProber) connect(addr string, use func(*amqp.Channel) error) error {
 	if err := ch.Confirm(false); err != nil {
 		return err
 	}
-	return use(ch)
+	err = use(ch)
+	if err != nil && conn.IsClosed() {
+		return fmt.Errorf("%w: %w", errDisconnected, err)
+	}
+	return err
 }
 
 func (p amqpProber) declare(ch *amqp.Channel) error {
@@ -115,11 +123,19 @@ func (p amqpProber) declare(ch *amqp.Channel) error {
 }
 
 func (p amqpProber) publish(ch *amqp.Channel, body string) error {
-	confirm, err := ch.PublishWithDeferredConfirm(p.w.name, "", false, false,
+	return p.publishTo(ch, p.w.name, "", body)
+}
+
+func (p amqpProber) publishTo(ch *amqp.Channel, exchange, key, body string) error {
+	confirm, err := ch.PublishWithDeferredConfirm(exchange, key, false, false,
 		amqp.Publishing{Body: []byte(body), DeliveryMode: amqp.Persistent})
 	if err != nil {
 		return err
 	}
+	return p.awaitConfirm(confirm)
+}
+
+func (p amqpProber) awaitConfirm(confirm *amqp.DeferredConfirmation) error {
 	confirmed, err := confirm.WaitContext(p.w.ctx)
 	if err == nil && !confirmed {
 		err = errors.New("a message was not confirmed")
@@ -127,23 +143,47 @@ func (p amqpProber) publish(ch *amqp.Channel, body string) error {
 	return err
 }
 
-func (p amqpProber) consume(ch *amqp.Channel, queue string, r *reader, stay func() bool) error {
+// consume calls task, unless it is nil, before each acknowledgement. It finishes the current message before it returns.
+func (p amqpProber) consume(ch *amqp.Channel, queue string, r *reader, stay func() bool, task func()) error {
 	deliveries, err := ch.Consume(queue, "", false, false, false, false, nil)
 	if err != nil {
 		return err
 	}
-	p.w.wg.Go(func() {
-		for d := range deliveries {
-			r.received(string(d.Body), "", time.Now())
-			p.w.note(d.Ack(false))
+	staying, leave := context.WithCancel(p.w.ctx)
+	var handler sync.WaitGroup
+	defer handler.Wait()
+	defer leave()
+	handler.Go(func() {
+		defer leave()
+		for staying.Err() == nil {
+			select {
+			case <-staying.Done():
+			case d, open := <-deliveries:
+				if !open {
+					return
+				}
+				r.received(strings.TrimSpace(string(d.Body)), copyID(d), time.Now())
+				if task != nil {
+					task()
+				}
+				_ = d.Ack(false) // fails only with the channel, which ends the deliveries
+			}
 		}
 	})
-	return idleWhile(stay, func() bool { return !ch.IsClosed() })
+	return idleWhile(stay, func() bool { return staying.Err() == nil })
+}
+
+// copyID names the stored copy of a message. AMQP has no such ID, but each first delivery is of a new copy.
+func copyID(d amqp.Delivery) string {
+	if d.Redelivered {
+		return ""
+	}
+	return rand.Text()
 }
 
 func mqttProbe(keepAlive, pingTimeout time.Duration) probe {
 	return func(ctx context.Context, w *workload) error {
-		p := mqttProber{w, keepAlive, pingTimeout}
+		p := mqttProber{w: w, keepAlive: keepAlive, pingTimeout: pingTimeout}
 		filter := "probes/" + w.name + "/#"
 		if err := w.createTopic(ctx, w.name, replicas, map[string]string{"mqtt.filters": filter}); err != nil {
 			return err
@@ -171,6 +211,7 @@ func mqttProbe(keepAlive, pingTimeout time.Duration) probe {
 type mqttProber struct {
 	w                      *workload
 	keepAlive, pingTimeout time.Duration
+	willTopic, will        string // optional
 }
 
 // connect resumes a persistent session. The context of use ends with the connection.
@@ -181,13 +222,20 @@ func (p mqttProber) connect(
 	defer lost()
 	options := newMQTTDevice(p.w, p.w.name+" "+name).options
 	options.Servers = nil
+	if p.willTopic != "" {
+		options.SetWill(p.willTopic, p.will, 1, false)
+	}
 	c := mqtt.NewClient(options.AddBroker("tls://" + addr).SetKeepAlive(p.keepAlive).SetPingTimeout(p.pingTimeout).
 		SetDefaultPublishHandler(handle).SetConnectionLostHandler(func(mqtt.Client, error) { lost() }))
 	if err := awaitToken(open, c.Connect()); err != nil {
 		return err
 	}
-	defer c.Disconnect(100)
-	return use(open, c)
+	defer c.Disconnect(uint(attemptTimeout.Milliseconds())) // returns as soon as DISCONNECT is sent
+	err := use(open, c)
+	if err != nil && !c.IsConnectionOpen() {
+		return fmt.Errorf("%w: %w", errDisconnected, err)
+	}
+	return err
 }
 
 func (p mqttProber) startSubscriber(home int, filter string, r *reader) error {

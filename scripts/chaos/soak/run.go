@@ -29,9 +29,13 @@ type soak struct {
 	rng       *rand.Rand
 	workloads []*workload
 	began     time.Time
+	outcome   outcome // of an ordinary run that has reached its end
 }
 
-func run(ctx context.Context, o options) (err error) {
+func run(ctx context.Context, o options) error {
+	if o.ordinary {
+		return runOrdinary(ctx, o)
+	}
 	if o.endurance && (o.noisy || o.time < enduranceTimeMin) {
 		return fmt.Errorf("-endurance needs a -time of at least %s, and excludes -noisy", enduranceTimeMin)
 	}
@@ -40,10 +44,16 @@ func run(ctx context.Context, o options) (err error) {
 			return err
 		}
 	}
+	s := newSoak(o.seed)
+	s.logf("seed %d, %s of steps", o.seed, o.time)
+	return s.run(ctx, o)
+}
+
+func newSoak(seed uint64) *soak { return &soak{rng: rand.New(rand.NewPCG(seed, 0)), began: time.Now()} }
+
+func (s *soak) run(ctx context.Context, o options) (err error) {
 	ctx, fail := context.WithCancelCause(ctx) // the first violation ends the run
 	defer fail(nil)
-	s := &soak{rng: rand.New(rand.NewPCG(o.seed, 0)), began: time.Now()}
-	s.logf("seed %d, %s of steps", o.seed, o.time)
 	if s.cluster, err = newCluster(o, fail); err != nil {
 		return err
 	}
@@ -52,7 +62,9 @@ func run(ctx context.Context, o options) (err error) {
 		err = context.Cause(ctx)
 	}
 	fail(err)
-	s.report()
+	if s.outcome == nil {
+		s.report()
+	}
 	if o.noisy || o.endurance {
 		err = errors.Join(err, s.setAside(), s.cgroups.checkKills())
 	}
@@ -74,6 +86,9 @@ func (s *soak) play(ctx context.Context, o options) error {
 	}
 	if o.endurance {
 		return errors.Join(s.endure(ctx, o), s.stop(s.members...))
+	}
+	if o.ordinary {
+		return s.playOrdinary(ctx, o)
 	}
 	if o.noisy {
 		return s.playNoisy(ctx, o)

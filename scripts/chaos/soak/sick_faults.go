@@ -27,12 +27,15 @@ const (
 	frozenHost
 )
 
-// fault makes one broker sick, or its link to another. inject returns the function that ends the fault.
+// fault makes one broker sick, or its link to another.
 type fault struct {
 	kind   faultKind
 	victim func(*soak, context.Context) (int, error)
-	inject func(s *soak, ctx context.Context, victim, other int) (heal func() error, err error)
+	inject injection
 }
+
+// injection begins a fault, and returns the function that ends it.
+type injection func(s *soak, ctx context.Context, victim, other int) (heal func() error, err error)
 
 var faults = map[string]fault{
 	"disk-hangs":       {stuckDisk, (*soak).coordinatingBroker, (*soak).hangDisk},

@@ -10,6 +10,8 @@ type span struct{ from, to time.Time }
 
 func (s span) length() time.Duration { return s.to.Sub(s.from) }
 
+func (s span) overlaps(other span) bool { return s.from.Before(other.to) && s.to.After(other.from) }
+
 // waits records how long the clients behind a counter have waited. It needs two measures. The gaps show a client whose
 // attempts all fail, and the latencies show one partition that stalls while the others advance the counter.
 // A nil value records nothing.
@@ -46,8 +48,7 @@ func (w *waits) longest(period span) (longest span) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, s := range slices.Concat(w.gaps, w.latencies, []span{{w.last, period.to}}) {
-		overlaps := s.from.Before(period.to) && s.to.After(period.from)
-		if overlaps && s.length() > longest.length() {
+		if s.overlaps(period) && s.length() > longest.length() {
 			longest = s
 		}
 	}

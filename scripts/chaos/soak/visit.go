@@ -23,8 +23,8 @@ const (
 	lastingMQTT                = "lasting-mqtt"
 )
 
-// visit is a short-lived client of the endurance run. It connects, creates something, passes a message through it, and
-// leaves. The context of its workload ends with the visit.
+// visit is a short-lived client. It connects, creates something, passes a message through it, and leaves.
+// The context of its workload ends with the visit.
 type visit struct {
 	*workload
 	id string // never repeats; names the client and all that it creates
@@ -42,9 +42,13 @@ var visits = map[string]func(visit, context.Context) error{
 
 var visitCount atomic.Int64
 
-func runVisit(w *workload, kind string, abandons bool) error {
+func newVisit(w *workload, kind string, abandons bool) visit {
 	id := fmt.Sprintf("%s%08d", visitPrefix, visitCount.Add(1))
-	v := visit{newWorkload(w.ctx, kind, w.cluster, w.seed), id, abandons}
+	return visit{newWorkload(w.ctx, kind, w.cluster, w.seed), id, abandons}
+}
+
+func runVisit(w *workload, kind string, abandons bool) error {
+	v := newVisit(w, kind, abandons)
 	err := attempt(v.ctx, func(ctx context.Context) error { return visits[kind](v, ctx) })
 	v.cancel()
 	v.wg.Wait()

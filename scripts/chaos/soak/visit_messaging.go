@@ -16,8 +16,11 @@ import (
 // viaAMQP binds a durable and an exclusive queue to an exchange that is deleted with its last binding.
 func (v visit) viaAMQP(ctx context.Context) error {
 	return (&amqpClient{w: v.workload}).do(ctx, func(ch *amqp.Channel) error {
-		exclusive := v.id + "-exclusive"
-		_, durableErr := ch.QueueDeclare(v.id, true, false, false, false, amqp.Table{"x-expires": 10_000})
+		exclusive, expiry := v.id+"-exclusive", amqp.Table{"x-expires": 10_000}
+		if v.ordinary { // an event can hold the visit up for longer
+			expiry = nil
+		}
+		_, durableErr := ch.QueueDeclare(v.id, true, false, false, false, expiry)
 		_, exclusiveErr := ch.QueueDeclare(exclusive, false, false, true, false, nil)
 		err := errors.Join(durableErr, exclusiveErr, ch.ExchangeDeclare(v.id, "topic", true, true, false, false, nil),
 			ch.QueueBind(v.id, v.id, v.id, false, nil), ch.QueueBind(exclusive, "#", v.id, false, nil),

@@ -113,10 +113,18 @@ func newSQSClient(w *workload) *sqs.Client {
 		Credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
 			return aws.Credentials{AccessKeyID: appUser, SecretAccessKey: w.secretKey}, nil
 		}),
-		Retryer: retry.NewStandard(func(o *retry.StandardOptions) {
+		Retryer: w.awsRetryer(retry.NewStandard(func(o *retry.StandardOptions) {
 			o.MaxBackoff, o.RateLimiter = 500*time.Millisecond, ratelimit.None
-		}),
+		})),
 	})
+}
+
+// awsRetryer returns the SDK's default in the ordinary run.
+func (c *cluster) awsRetryer(tuned aws.Retryer) aws.Retryer {
+	if c.ordinary {
+		return retry.NewStandard()
+	}
+	return tuned
 }
 
 // createSQSQueue creates a queue that must be empty in the end.

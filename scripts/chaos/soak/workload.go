@@ -42,6 +42,9 @@ type workload struct {
 	counters     []*counter
 	conditions   []func(context.Context) error
 	clientErrors errorTally
+	readers      []*reader
+	deployments  []*deployment
+	incidents    incidentLog // empty unless this is the ordinary run
 }
 
 // coldStartHooks are called one after the other by the cold-start step.
@@ -54,7 +57,7 @@ type counter struct {
 	atomic.Int64
 	name        string
 	longestWait time.Duration
-	waits       *waits // nil unless this is the run with sick brokers
+	waits       *waits // nil unless the run is timed
 }
 
 // Add counts progress.
@@ -73,7 +76,7 @@ func newWorkload(ctx context.Context, name string, c *cluster, seed uint64) *wor
 
 func (w *workload) counter(name string) *counter {
 	c := &counter{name: name}
-	if w.net != nil {
+	if w.timed() {
 		c.waits = &waits{}
 	}
 	w.counters = append(w.counters, c)
@@ -86,7 +89,7 @@ func (w *workload) atEnd(condition func(context.Context) error) {
 
 func (w *workload) violation(format string, args ...any) {
 	err := fmt.Errorf("%s: %s", w.name, fmt.Sprintf(format, args...))
-	if w.enduring || w.undisturbed.Load() {
+	if w.enduring || w.ordinary || w.undisturbed.Load() {
 		w.firstViolation.CompareAndSwap(nil, new(fmt.Errorf("at %s: %w", time.Now().Format(time.TimeOnly), err)))
 		return
 	}
@@ -95,7 +98,7 @@ func (w *workload) violation(format string, args ...any) {
 
 // send calls f with n = 0, 1, 2, ... in a new goroutine until the last step is over. The pause limits the rate.
 func (w *workload) send(pause time.Duration, f func(n int) error) {
-	if w.net != nil {
+	if w.timed() {
 		pause = max(pause, sickPause)
 	}
 	w.senders.Add(1)

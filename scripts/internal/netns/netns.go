@@ -219,7 +219,10 @@ func (n *Network) Plug(i int) error {
 
 // Close removes the namespaces and the bridges.
 func (n *Network) Close() {
-	for _, h := range n.holders {
+	for i, h := range n.holders {
+		// The kernel removes a namespace's links only later, and the next network needs their names.
+		_ = command("ip", "link", "del", fmt.Sprint("clients", i+1))
+		_ = command("ip", "link", "del", fmt.Sprint("peers", i+1))
 		_ = h.Process.Kill()
 		_ = h.Wait()
 	}
