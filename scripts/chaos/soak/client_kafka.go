@@ -23,8 +23,12 @@ func (c *cluster) dialKafka(user string, opts ...kgo.Opt) (*kgo.Client, error) {
 }
 
 func (c *cluster) dialKafkaWithDefaults(user string, opts ...kgo.Opt) (*kgo.Client, error) {
+	seeds := c.procs.KafkaAddrs()
+	if c.ordinary { // the spare broker never starts
+		seeds = seeds[:replicas]
+	}
 	return kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(c.procs.KafkaAddrs()...),
+		kgo.SeedBrokers(seeds...),
 		kgo.DialTLSConfig(c.serverTLS),
 		kgo.SASL(scram.Auth{User: user, Pass: c.password}.AsSha256Mechanism()),
 	}, opts...)...)

@@ -34,6 +34,7 @@ type cluster struct {
 	net         *netns.Network // nil unless the run makes links fail
 	cgroups     cgroups        // empty unless this is the noisy run
 	round       atomic.Int64   // advances when the clients of roam are to connect anew
+	recalls     atomic.Int64   // advances when only those that are not at their home broker are to do so
 	procs       *procs.Cluster
 	remote      *procs.Cluster // the other end of the mirrors; nil without that workload
 	client      *client.Client // of the super user

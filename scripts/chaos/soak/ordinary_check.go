@@ -99,13 +99,28 @@ const (
 	waitMargin  = 10 * time.Second
 )
 
-// compare returns an error if an application fares worse than on a release, even within what the rules cover.
+// unexpectedOrUnavoidable counts the incidents of a kind, without the expected failures.
+func (a assessment) unexpectedOrUnavoidable(h harm) (n int) {
+	for _, f := range a.findings {
+		if f.harm == h && !slices.ContainsFunc(expectedFailures, func(r rule) bool { return r.reason == f.reason }) {
+			n++
+		}
+	}
+	return n
+}
+
+// compare returns an error if an application fares worse than on a release, even within what the rules cover. The
+// size of an expected failure varies too much to compare, but the release must have it too.
 func (o outcome) compare(release outcome) (err error) {
+	for _, r := range expectedFailures {
+		if o.coveredBy(r) != "" && release.coveredBy(r) == "" {
+			err = errors.Join(err, fmt.Errorf("the release does not have this expected failure: %s", r.reason))
+		}
+	}
 	for _, name := range o.names() {
 		here, there := o[name], release[name]
 		for _, h := range countedHarms {
-			now, _ := here.count(h)
-			before, _ := there.count(h)
+			now, before := here.unexpectedOrUnavoidable(h), there.unexpectedOrUnavoidable(h)
 			if now > 2*before+countMargin {
 				err = errors.Join(err, fmt.Errorf("%s fares worse: %d %s, and %d on the release", name, now, h, before))
 			}

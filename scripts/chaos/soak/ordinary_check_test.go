@@ -102,6 +102,12 @@ func TestComparisonWithRelease(t *testing.T) {
 	if err := fares(8, 3*time.Second).compare(release); err != nil {
 		t.Errorf("figures within the noise: %v", err)
 	}
+	for _, r := range expectedFailures {
+		failing := outcome{"amqp": {findings: []finding{{reason: r.reason}}}}
+		if failing.compare(release) == nil || failing.compare(failing) != nil {
+			t.Errorf("%q must pass only if the release has it too", r.reason)
+		}
+	}
 	for want, worse := range map[string]outcome{"100 duplicates": fares(100, 0), "14.0 s": fares(0, 14*time.Second)} {
 		if err := worse.compare(release); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %q", err, want)

@@ -139,7 +139,7 @@ func (s *soak) takeDown(ctx context.Context, broker int, downFor time.Duration) 
 
 // spreadClients returns the clients of roam to their home brokers, so that the next event finds some at each broker.
 func (s *soak) spreadClients(ctx context.Context) error {
-	s.round.Add(1)
+	s.recalls.Add(1)
 	return measure.Pause(ctx, taskTime)
 }
 

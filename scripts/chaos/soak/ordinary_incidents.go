@@ -97,6 +97,10 @@ func (o *outages) since(broker int, t time.Time) bool {
 	return o.ongoing[broker] || o.ended[broker].After(t)
 }
 
+// settledWithin is how long after a delivery the applications acknowledge or commit it. A later event is not the cause
+// of its duplicate.
+const settledWithin = 10 * time.Second
+
 // recordDelivery records a duplicate if the reader has received message n before. The caller holds mu.
 func (r *reader) recordDelivery(n int, id string) {
 	last, again := r.lastAt[n]
@@ -109,7 +113,8 @@ func (r *reader) recordDelivery(n int, id string) {
 		how = "stored twice"
 	}
 	text := fmt.Sprintf("%s: message %d was %s", r.name, n, how)
-	r.w.record(incident{span: span{last, time.Now()}, harm: duplicate, text: text})
+	cause := span{last, last.Add(min(time.Since(last), settledWithin))}
+	r.w.record(incident{span: cause, harm: duplicate, text: text})
 }
 
 func (r *reader) losses() (found []incident) {

@@ -22,9 +22,10 @@ import (
 func (w *workload) roam(listener string, home int, connect func(addr string, stay func() bool) error) {
 	at := home
 	w.loop(retryPause, func(int) error {
-		round, broker, began := w.round.Load(), at, time.Now()
+		round, recalls, broker, began := w.round.Load(), w.recalls.Load(), at, time.Now()
 		err := connect(w.addrs[listener][at], func() bool {
-			return measure.Pause(w.ctx, 2*sickPause) == nil && w.round.Load() == round
+			recalled := broker != home && w.recalls.Load() != recalls
+			return !recalled && measure.Pause(w.ctx, 2*sickPause) == nil && w.round.Load() == round
 		})
 		if err == nil {
 			at = home

@@ -97,7 +97,7 @@ func (w *workload) startProgram(argv []string, handle func(line string) error) (
 		err := cmd.Wait()
 		stopped := err == nil && p.stopping.Load()
 		if !stopped && w.ctx.Err() == nil {
-			w.violation("the program has ended: %v; its log ends with:\n%s", err, tail)
+			w.fail(fmt.Errorf("%s: the program has ended: %v; its log ends with:\n%s\n%s", w.name, err, tail, setupHint))
 		}
 	})
 	select {
@@ -106,7 +106,7 @@ func (w *workload) startProgram(argv []string, handle func(line string) error) (
 	case <-p.ended:
 	case <-time.After(patience):
 	}
-	return nil, errors.New("the program did not become ready; " + setupHint)
+	return nil, errors.New("the program did not become ready")
 }
 
 func (p *program) readOutput(output io.Reader, handle func(line string)) {

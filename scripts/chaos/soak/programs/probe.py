@@ -43,14 +43,18 @@ def send(producer: Producer, topic: str, partition: int, body: str) -> None:
 
 def send_refused_transaction(producer: Producer, topic: str, partition: int) -> None:
     """Valid batches are in flight behind the refused one."""
-    producer.produce(topic, OVERSIZED, partition=partition, on_delivery=expect_refusal)
+    results = []
+    producer.produce(topic, OVERSIZED, partition=partition, on_delivery=lambda *result: results.append(result))
     try:
         for _ in range(2):
             producer.produce(topic, LARGE, partition=partition)
     except KafkaException as failure:
         if failure.args[0].code() != KafkaError._STATE:  # the refusal has arrived already
             raise
-    producer.flush()
+    while not results:
+        producer.poll(0.1)
+    expect_refusal(*results[0])
+    producer.flush(0.5)  # for the answers to the batches in flight; the others are never sent
 
 
 def transact(producer: Producer, topic: str, partition: int, body: str) -> None:
