@@ -17,10 +17,16 @@ type rule struct {
 	harms                      []harm
 	// brokerStopped restricts the rule to clients whose own broker the operator has stopped.
 	brokerStopped bool
+	// sporadic marks an expected failure that only some runs show, so that its absence proves nothing.
+	sporadic bool
 }
 
 func matchesName(pattern, name string) bool {
 	return pattern == "" || regexp.MustCompile("^(?:"+pattern+")$").MatchString(name)
+}
+
+func matchesAny(pattern string, names []string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return matchesName(pattern, name) })
 }
 
 func (r rule) covers(application, event string, i incident) bool {
@@ -113,7 +119,7 @@ func (a assessment) unexpectedOrUnavoidable(h harm) (n int) {
 // size of an expected failure varies too much to compare, but the release must have it too.
 func (o outcome) compare(release outcome) (err error) {
 	for _, r := range expectedFailures {
-		if o.coveredBy(r) != "" && release.coveredBy(r) == "" {
+		if !r.sporadic && o.coveredBy(r) != "" && release.coveredBy(r) == "" {
 			err = errors.Join(err, fmt.Errorf("the release does not have this expected failure: %s", r.reason))
 		}
 	}

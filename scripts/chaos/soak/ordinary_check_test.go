@@ -82,7 +82,7 @@ func TestRulesNameWhatExists(t *testing.T) {
 	}
 	check := func(patterns string, known []string) {
 		for pattern := range strings.SplitSeq(patterns, "|") {
-			if !slices.ContainsFunc(known, func(name string) bool { return matchesName(pattern, name) }) {
+			if !matchesAny(pattern, known) {
 				t.Errorf("%q matches none of %v", pattern, known)
 			}
 		}
@@ -104,8 +104,8 @@ func TestComparisonWithRelease(t *testing.T) {
 	}
 	for _, r := range expectedFailures {
 		failing := outcome{"amqp": {findings: []finding{{reason: r.reason}}}}
-		if failing.compare(release) == nil || failing.compare(failing) != nil {
-			t.Errorf("%q must pass only if the release has it too", r.reason)
+		if (failing.compare(release) == nil) != r.sporadic || failing.compare(failing) != nil {
+			t.Errorf("%q must pass only if it is sporadic or the release has it too", r.reason)
 		}
 	}
 	for want, worse := range map[string]outcome{"100 duplicates": fares(100, 0), "14.0 s": fares(0, 14*time.Second)} {

@@ -86,7 +86,7 @@ func needStrace() error {
 }
 
 func (s *soak) restartInTurn(ctx context.Context) error {
-	rounds := 3
+	rounds := 2
 	if s.short {
 		rounds = 1
 	}

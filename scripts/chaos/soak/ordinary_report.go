@@ -50,14 +50,14 @@ func (o outcome) printFindings(out io.Writer, events []string) {
 		}
 	}
 	for _, r := range expectedFailures {
-		if !slices.ContainsFunc(events, func(name string) bool { return matchesName(r.events, name) }) {
-			continue
-		}
 		lines := o.coveredBy(r)
-		if lines == "" {
+		played := matchesAny(r.events, events) && matchesAny(r.applications, o.names())
+		if lines == "" && played && !r.sporadic {
 			lines = "  It did not occur. If the fault is fixed, remove it from ordinary_rules.go.\n"
 		}
-		_, _ = fmt.Fprintf(out, "\nExpected failure: %s\n%s", r.reason, lines)
+		if lines != "" {
+			_, _ = fmt.Fprintf(out, "\nExpected failure: %s\n%s", r.reason, lines)
+		}
 	}
 }
 

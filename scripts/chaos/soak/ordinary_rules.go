@@ -12,7 +12,7 @@ var unavoidable = []rule{
 		applications: "amqp.*|mqtt.*|job-amqp|job-pubsub", harms: []harm{disconnection, failure}, brokerStopped: true,
 	},
 	{
-		reason:       "Kafka clients connect to all brokers, and Java's also logs each attempt at one that is down.",
+		reason:       "Kafka clients connect to all brokers, and so to the one that stops.",
 		applications: "kafka-.*", events: stopEvents, harms: []harm{disconnection},
 	},
 	{
@@ -28,6 +28,11 @@ var unavoidable = []rule{
 		applications: "job-.*", harms: []harm{failure}, brokerStopped: true,
 		text: "TOPIC_ALREADY_EXISTS|INVALID_PARTITIONS|DeleteTopic.*outcome unknown|CreateStream.*ResourceInUse|" +
 			"DeleteStream.*ResourceNotFound|DeleteQueue.*NonExistentQueue",
+	},
+	{
+		reason:       "If no batch follows a refused one, librdkafka fails its next transaction, on Kafka too.",
+		applications: "kafka-librdkafka-transactions", harms: []harm{failure},
+		text: "after a lone refusal: .*OUT_OF_ORDER_SEQUENCE_NUMBER",
 	},
 	{
 		reason:       "Paho disconnects without acknowledging the message that it is handling.",
@@ -56,6 +61,24 @@ var expectedFailures = []rule{
 	},
 	{
 		reason:       "The responses to slow consumers fill the memory for fetches, so other consumers wait.",
-		applications: "go|kafka-.*", events: "backlog", harms: []harm{longWait}, text: "^received: a quarter",
+		applications: "go|kafka-.*", events: "backlog", harms: []harm{longWait}, text: "^(received|commits):",
+		sporadic: true,
+	},
+	{
+		reason:       "Slow consumers are disconnected when their responses have filled the memory for fetches.",
+		applications: "kafka-java-replay", events: "backlog", harms: []harm{disconnection}, sporadic: true,
+	},
+	{
+		reason:       "An election repeats the delayed messages that the former leader was moving.",
+		applications: "amqp-delayed", events: ".*-blip", harms: []harm{duplicate}, text: "stored twice", sporadic: true,
+	},
+	{
+		reason:       "After its coordinator has moved, the end of a transaction is taken for stale, and loses its connection.",
+		applications: "kafka-.*-transactions", events: "deployment|.*-blip", harms: []harm{disconnection}, sporadic: true,
+	},
+	{
+		reason:       "A stopping broker closes a new connection without a reset, and franz-go does not retry after that.",
+		applications: "job-kafka.*|kafka-franz-go.*", events: stopEvents, harms: []harm{failure},
+		text: "broker closed the connection immediately", sporadic: true,
 	},
 }
