@@ -73,7 +73,7 @@ var expectedFailures = []rule{
 		applications: "amqp-delayed", events: ".*-blip", harms: []harm{duplicate}, text: "stored twice", sporadic: true,
 	},
 	{
-		reason:       "After its coordinator has moved, the end of a transaction is taken for stale, and loses its connection.",
+		reason:       "A coordinator that has moved takes a valid EndTxn for stale, and drops its connection.",
 		applications: "kafka-.*-transactions", events: "deployment|.*-blip", harms: []harm{disconnection}, sporadic: true,
 	},
 	{
