@@ -127,9 +127,7 @@ func delayedMessages(_ context.Context, w *workload) error {
 	}
 	p.roam(0, func(ch *amqp.Channel, stay func() bool) (err error) {
 		for err == nil && stay() {
-			if !w.draining.Load() {
-				err = p.publishMany(ch, w.name, burst, compose)
-			}
+			err = w.sendOnce(func() error { return p.publishMany(ch, w.name, burst, compose) })
 		}
 		return err
 	})

@@ -109,6 +109,7 @@ func (r *reader) received(body, id string, asked time.Time) {
 		r.w.violation("%s: message %d was delivered %s early", r.name, n, time.Until(m.due))
 	case settled && asked.After(settledAt):
 		r.w.violation("%s: message %d (%s) was redelivered %s after it was settled", r.name, n, id, time.Since(settledAt))
+	case again && r.w.ordinary: // the rules decide on the recorded duplicate
 	case again && id != firstID && slices.Contains(r.guarantees, storedOnce):
 		r.w.violation("%s: message %d is stored twice, as %s and %s", r.name, n, firstID, id)
 	case !again && n < r.newest[m.key] && slices.Contains(r.guarantees, inOrder):

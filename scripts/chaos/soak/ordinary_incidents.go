@@ -162,7 +162,7 @@ func (w *workload) assess(periods []period) (a assessment) {
 	for _, p := range periods {
 		longest, found := w.waitsIn(p)
 		incidents = append(incidents, found...)
-		if longest > a.longestWait {
+		if longest > 0 && longest >= a.longestWait { // a wait across two periods belongs to the later one
 			a.longestWait, a.longestIn = longest, p.name
 		}
 	}

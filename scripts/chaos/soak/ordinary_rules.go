@@ -49,7 +49,15 @@ var unavoidable = []rule{
 var expectedFailures = []rule{
 	{
 		reason: "A pause of some seconds sets brokers aside, which then drop and refuse their clients.",
-		events: pauseEvents, harms: []harm{disconnection, failure, duplicate},
+		events: pauseEvents, harms: []harm{disconnection, failure},
+	},
+	{
+		reason: "The clients that a broker drops during a pause receive messages again.",
+		events: pauseEvents, harms: []harm{duplicate}, text: "redelivered", sporadic: true,
+	},
+	{
+		reason:       "Java's idempotent producer, which also sends oversized records, has records stored twice in a pause.",
+		applications: "kafka-java", events: pauseEvents, harms: []harm{duplicate}, text: "stored twice", sporadic: true,
 	},
 	{
 		reason:       "The clients that a broker drops during a pause lose their exclusive queues.",
@@ -70,7 +78,8 @@ var expectedFailures = []rule{
 	},
 	{
 		reason:       "An election repeats the delayed messages that the former leader was moving.",
-		applications: "amqp-delayed", events: ".*-blip", harms: []harm{duplicate}, text: "stored twice", sporadic: true,
+		applications: "amqp-delayed", events: ".*-blip|.*-pause", harms: []harm{duplicate}, text: "stored twice",
+		sporadic: true,
 	},
 	{
 		reason:       "A coordinator that has moved takes a valid EndTxn for stale, and drops its connection.",

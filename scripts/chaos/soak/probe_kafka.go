@@ -102,9 +102,8 @@ func (p programProbe) startInstance(w *workload, out *probeOutput) (stop func(),
 		return nil, err
 	}
 	n := 0
-	step := func(context.Context) error {
-		busy := p.transactional && out.answered(w.ctx) != nil
-		if busy || w.draining.Load() {
+	send := func() error {
+		if p.transactional && out.answered(w.ctx) != nil {
 			return nil
 		}
 		n++
@@ -115,7 +114,7 @@ func (p programProbe) startInstance(w *workload, out *probeOutput) (stop func(),
 		out.pending.Store(body, acknowledged)
 		return running.tell(n%replicas, body)
 	}
-	return w.instance(pause, step, running.stop), nil
+	return w.instance(pause, func(context.Context) error { return w.sendOnce(send) }, running.stop), nil
 }
 
 type probeOutput struct {

@@ -38,16 +38,19 @@ func (w *workload) roam(listener string, home int, connect func(addr string, sta
 
 // publishWhile publishes one message at a time until the first error.
 func publishWhile(stay func() bool, l *ledger, sent *counter, publish func(body string) error) error {
-	for more := true; more; more = stay() {
-		if l.w.draining.Load() {
-			continue
-		}
+	publishOne := func() error {
 		body, acknowledged := l.next("", 0)
 		if err := publish(body); err != nil {
 			return err
 		}
 		acknowledged()
 		sent.Add(1)
+		return nil
+	}
+	for more := true; more; more = stay() {
+		if err := l.w.sendOnce(publishOne); err != nil {
+			return err
+		}
 	}
 	return nil
 }

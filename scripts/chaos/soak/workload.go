@@ -37,7 +37,7 @@ type workload struct {
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup
 	draining atomic.Bool  // the last step is over
-	senders  atomic.Int32 // running goroutines of send
+	senders  atomic.Int32 // running goroutines of send, and calls of sendOnce
 
 	counters     []*counter
 	conditions   []func(context.Context) error
@@ -108,6 +108,16 @@ func (w *workload) send(pause time.Duration, f func(n int) error) {
 			w.note(f(n))
 		}
 	})
+}
+
+// sendOnce calls f unless the last step is over. The final checks wait for it.
+func (w *workload) sendOnce(f func() error) error {
+	w.senders.Add(1)
+	defer w.senders.Add(-1)
+	if w.draining.Load() {
+		return nil
+	}
+	return f()
 }
 
 // loop is like send, but goes on until the workload ends.
