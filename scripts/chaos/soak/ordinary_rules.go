@@ -90,4 +90,8 @@ var expectedFailures = []rule{
 		applications: "job-kafka.*|kafka-franz-go.*", events: stopEvents, harms: []harm{failure},
 		text: "broker closed the connection immediately", sporadic: true,
 	},
+	{
+		reason:       "A member whose new connection is closed without a reset rejoins, and repeats uncommitted records.",
+		applications: "kafka-franz-go.*", events: stopEvents, harms: []harm{duplicate}, text: "redelivered", sporadic: true,
+	},
 }
