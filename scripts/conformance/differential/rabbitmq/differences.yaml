@@ -196,7 +196,7 @@
   real: They are dropped, unless the strategy is `at-least-once`.
   flotilla: >-
     Between durable queues, they wait under either strategy, and count towards the source queue's [limit](#limits). A
-    crash of that queue's leader can store one twice.
+    failure of that queue's leader can store one twice.
   reason: Both strategies use one mechanism, which removes a dead letter when it is stored.
   clients: The scenario deadletters/full-target-classic, with amqp091-go.
 
