@@ -15,6 +15,10 @@ import (
 //     epoch would abort a valid transaction, or repeat batches that a former leader has stored. Kafka reports this gap
 //     too, but meets it less often: there, a broker that pauses for a few seconds causes no election.
 //
+// The Java client also begins a new epoch when a batch is refused for its records, such as for their size. Behind a
+// retriable refusal, that refusal is therefore postponed to the batch's retry. A transaction is aborted instead, which
+// repeats nothing.
+//
 // Partitions report their refusals in any order, so the code is chosen when the response is sent.
 
 // refusedBatches has the idempotent batches that a response refuses.
@@ -66,13 +70,22 @@ func (u *unstoredBatches) refusalCode(b trackedBatch, code int16) int16 {
 		return code
 	}
 	behindRefusal := b.follows && s.refusedEnd == b.begin
-	if code == errOutOfOrderSequence && behindRefusal && s.retriable {
+	if behindRefusal && s.retriable && b.renumbersAfter(code) {
 		code = errNotEnoughReplicas
 	}
 	gapRemains := behindRefusal && !s.retriable
 	s.refusedEnd, s.retriable = b.end, isRetriableProduce(code) && !gapRemains
 	u.sequences[b.key] = s
 	return code
+}
+
+// renumbersAfter reports whether a refusal makes clients send their earlier batches again under a new epoch.
+func (b trackedBatch) renumbersAfter(code int16) bool {
+	switch code {
+	case errMessageTooLarge, errInvalidRecord, errInvalidTimestamp, errPolicyViolation:
+		return !b.transactional
+	}
+	return code == errOutOfOrderSequence
 }
 
 // isRetriableProduce leaves out CORRUPT_MESSAGE, which the protocol calls retriable and librdkafka does not retry.

@@ -37,6 +37,9 @@ func TestGapBehindARefusedBatch(t *testing.T) {
 			[]int16{errNotLeader, errMessageTooLarge, told}},
 		{"too large, then busy", []int32{3, 4, 5}, []api.Code{api.CodeMessageTooLarge, api.CodeThrottled, gap},
 			[]int16{errMessageTooLarge, errRequestTimedOut, told}},
+		{"too large behind an election", []int32{3, 4, 5, 4},
+			[]api.Code{api.CodeNotLeader, api.CodeMessageTooLarge, gap, api.CodeMessageTooLarge},
+			[]int16{errNotLeader, hidden, hidden, errMessageTooLarge}},
 		{"given up", []int32{3, 4, 4}, []api.Code{api.CodeNotLeader, gap, gap}, []int16{errNotLeader, hidden, told}},
 		{"returning leader", []int32{3, 9}, []api.Code{api.CodeNotLeader, gap}, []int16{errNotLeader, told}},
 	} {

@@ -65,7 +65,8 @@ type trackedBatch struct {
 	begin, end sequencePosition
 	oldest     bool
 	// follows says that the batch arrived directly behind its unstored predecessor.
-	follows bool
+	follows       bool
+	transactional bool
 }
 
 var sequenceSeed = maphash.MakeSeed()
@@ -81,6 +82,7 @@ func (u *unstoredBatches) arrive(
 	}
 	b := trackedBatch{begin: sequencePosition{h.ProducerEpoch, h.BaseSequence},
 		end: sequencePosition{h.ProducerEpoch, record.AddSequence(h.LastSequence(), 1)}}
+	b.transactional = h.Attributes.IsTransactional()
 	b.key = sequenceKey(maphash.Comparable(sequenceSeed, struct {
 		topic     string
 		topicID   [16]byte

@@ -163,11 +163,11 @@
 
 - id: gap-behind-refusal
   page: kafka.md
-  subject: A batch leaves a gap because the one before it on its connection got a retriable error
-  real: It gets `OUT_OF_ORDER_SEQUENCE_NUMBER`.
-  flotilla: It gets `NOT_ENOUGH_REPLICAS`.
+  subject: An idempotent batch is out of sequence or invalid, and the one before it on its connection got a retriable error
+  real: It gets its own error.
+  flotilla: It gets `NOT_ENOUGH_REPLICAS` first, except for invalid records in a transaction.
   reason: >-
-    After an election, which a short pause can cause here, librdkafka would abort a valid transaction or store records
+    After an election, which a short pause can cause here, the client would abort a valid transaction or store records
     twice.
   untested: It needs an election between two retries. The simulation has those.
 
