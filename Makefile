@@ -393,10 +393,10 @@ test-kubernetes: build ## Test the Helm chart under load in a private Kubernetes
 	./scripts/verify/kubernetes/isolate bin/kubernetes bin/kubernetes/kubernetes $(ARGS)
 
 ##@ Run every night
-NIGHTLY := race sim chaos fuzz conformance examples upgrade stall
+NIGHTLY := race sim chaos fuzz conformance examples upgrade stall ordinary overload noisy
 .PHONY: nightly $(NIGHTLY:%=nightly-%)
 
-nightly: ## Run nightly-race, -sim, -chaos, -fuzz, -conformance, -examples, -upgrade and -stall, and list their results; takes hours
+nightly: ## Run nightly-race, -sim, -chaos, -fuzz, -conformance, -examples, -upgrade, -stall, -ordinary, -overload and -noisy, and list their results; takes hours
 	@GO='$(GO)' ./scripts/verify/nightly $(NIGHTLY)
 
 $(NIGHTLY:%=nightly-%): nightly-%:
