@@ -87,7 +87,7 @@ func queueWorker(_ context.Context, w *workload) error {
 
 // blockingWorker runs worker.py, whose prefetched messages do not fit into its socket's buffers.
 func blockingWorker(_ context.Context, w *workload) error {
-	const tasks, taskBytes = 30, 100_000
+	const tasks, taskBytes = 30, 500_000 // the kernel can enlarge the buffers to several MB
 	r, err := amqpProber{w, amqpDefaults}.fillQueue(tasks, taskBytes)
 	if err != nil {
 		return err

@@ -48,20 +48,13 @@ var unavoidable = []rule{
 // expectedFailures lists known faults of the broker. Remove an entry with its fault.
 var expectedFailures = []rule{
 	{
-		reason: "A pause of some seconds sets brokers aside, which then drop and refuse their clients.",
-		events: pauseEvents, harms: []harm{disconnection, failure},
+		reason:       "A pause sets brokers aside, which then drop Kafka and gRPC clients and refuse new ones.",
+		applications: "go|kafka-.*|job-.*", events: pauseEvents, harms: []harm{disconnection, failure},
 	},
 	{
-		reason: "The clients that a broker drops during a pause receive messages again.",
-		events: pauseEvents, harms: []harm{duplicate}, text: "redelivered", sporadic: true,
-	},
-	{
-		reason:       "Java's idempotent producer, which also sends oversized records, has records stored twice in a pause.",
-		applications: "kafka-java", events: pauseEvents, harms: []harm{duplicate}, text: "stored twice", sporadic: true,
-	},
-	{
-		reason:       "The clients that a broker drops during a pause lose their exclusive queues.",
-		applications: "amqp-exclusive", events: pauseEvents, harms: []harm{loss},
+		reason:       "The clients that a broker drops during a pause receive messages again.",
+		applications: "go|kafka-.*|job-.*", events: pauseEvents, harms: []harm{duplicate}, text: "redelivered",
+		sporadic: true,
 	},
 	{
 		reason:       "A worker that does not read its socket during a long task is disconnected as stalled.",
