@@ -15,8 +15,8 @@ import (
 	"github.com/flotilla-log/flotilla/proto/schema"
 )
 
-// BenchmarkSchemaProduce sends 4 MiB to each of three topics in random order, so that noise affects all levels alike. It
-// reports the median loss of throughput against the topic without validation.
+// BenchmarkSchemaProduce sends 4 MiB to each of three topics in random order, so that noise affects all levels alike.
+// It reports the median loss of throughput against the topic without validation.
 func BenchmarkSchemaProduce(b *testing.B) {
 	for _, size := range []int{100, 1000} {
 		b.Run(fmt.Sprint(size, "B"), func(b *testing.B) {

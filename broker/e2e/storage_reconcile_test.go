@@ -61,8 +61,8 @@ type lossSuite struct {
 	report client.RecoveryReport
 }
 
-// newLossSuite has names of one letter coordinated by a partition that is behind if the letter is b, d, f or h, and by an
-// intact one if it is a, c or e.
+// newLossSuite has names of one letter coordinated by a partition that is behind if the letter is b, d, f or h, and by
+// an intact one if it is a, c or e.
 func newLossSuite(t *testing.T) *lossSuite {
 	c := brokertest.Start(t, brokertest.Options{Brokers: 5, Tune: func(cfg *broker.Config) {
 		cfg.AutoBalanceLeaders, cfg.OffsetsPartitions, cfg.OffsetsReplicationFactor = false, 2, 3

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// limitUnacknowledged makes the kernel end a TCP connection on which the peer has acknowledged nothing for a time, while
-// data was under way. The next request then dials again.
+// limitUnacknowledged makes the kernel end a TCP connection on which the peer has acknowledged nothing for a time,
+// while data was under way. The next request then dials again.
 //
 // A firewall can forget one connection while the heartbeats pass on another. Small writes still fit into the socket's
 // buffer, and TCP sends no keep-alive while it retransmits, which it does for about 15 minutes. Unlike a timeout for
