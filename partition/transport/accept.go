@@ -99,7 +99,8 @@ func (t *Transport) serve(nc net.Conn) {
 // caller's to log if it lasts (peer.complain).
 func (t *Transport) tellRefused(nc net.Conn, h hello, err error) {
 	level := hclog.Warn
-	if errors.Is(err, io.EOF) || h.to != "" && h.to != t.cfg.Local {
+	ended := errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) // the latter when this broker stops
+	if ended || h.to != "" && h.to != t.cfg.Local {
 		level = hclog.Debug
 	}
 	t.log.Log(level, "refused a connection", "from", nc.RemoteAddr(), "error", err)
