@@ -14,6 +14,9 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
+// collectTime is how long a busy broker may take to write its profiles of the heap and the goroutines.
+const collectTime = 15 * time.Second
+
 // Diagnose implements api.Diagnosis.
 func (ad *Admin) Diagnose(ctx context.Context, req api.DiagnoseRequest) ([]api.DiagnosticFile, error) {
 	if req.Profile < 0 || req.Profile > api.MaxProfile {
@@ -26,7 +29,7 @@ func (ad *Admin) Diagnose(ctx context.Context, req api.DiagnoseRequest) ([]api.D
 	if ad.node.Latest().Brokers[req.Broker] == nil {
 		return nil, api.Errorf(api.CodeUnknownBroker, "there is no broker %d", req.Broker)
 	}
-	ctx, cancel := context.WithTimeout(ctx, ad.route.CallTimeout+req.Profile)
+	ctx, cancel := context.WithTimeout(ctx, ad.route.CallTimeout+collectTime+req.Profile)
 	defer cancel()
 	return methodDiagnose.Call(ctx, ad.route.Peers, metadata.ServerAddress(req.Broker), req)
 }
