@@ -130,12 +130,19 @@ vet: check-go ## Run go vet
 	$(GO) vet $(PKGS)
 
 # With Go's defaults, staticcheck spends much of its time collecting garbage.
-LINT = GOGC=400 GOMEMLIMIT=6GiB $(GO) run $(STATICCHECK)
+LINTER = bin/$(notdir $(STATICCHECK))/staticcheck
+LINT = GOGC=400 GOMEMLIMIT=6GiB '$(CURDIR)/$(LINTER)'
 
-lint: check-go ## Run staticcheck
+.PHONY: linter
+linter: $(LINTER)
+
+$(LINTER): | check-go
+	GOBIN='$(CURDIR)/$(@D)' $(GO) install $(STATICCHECK)
+
+lint: linter ## Run staticcheck
 	$(LINT) $(PKGS)
 
-lint-nested: check-go ## Check the nested modules with go mod tidy, go vet and staticcheck
+lint-nested: linter ## Check the nested modules with go mod tidy, go vet and staticcheck
 	@for m in $$(git ls-files -co --exclude-standard '*/go.mod' ':!*/testdata/*'); do \
 		echo "$${m%/*}"; \
 		(cd "$${m%/*}" && $(GO) mod tidy -diff && $(GO) vet ./... && $(LINT) ./...) || exit 1; \
