@@ -16,6 +16,9 @@ const (
 	interval = time.Second
 	// callTimeout keeps a silent broker from delaying the next exchange.
 	callTimeout = interval * 3 / 4
+	// lateMax is for how many exchanges in a row a late answer leaves the counts as they were. A busy broker still has
+	// its connections and its data.
+	lateMax = 5
 )
 
 // usage is what one broker serves for one tenant.
@@ -53,6 +56,7 @@ func (l *Limiter) Run(ctx context.Context) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	var previous reports
+	var lateRounds int
 	for began := time.Now(); ; {
 		select {
 		case <-tick.C:
@@ -63,9 +67,16 @@ func (l *Limiter) Run(ctx context.Context) {
 		now := time.Now()
 		if s := l.route.Metadata.Latest(); len(s.Tenants) > 0 {
 			l.sample(s, now, max(now.Sub(began), time.Millisecond))
-			current := l.ask(ctx, s)
+			current, late := l.ask(ctx, s)
+			lateRounds++
+			if !late {
+				lateRounds = 0
+			}
 			for _, t := range l.route.Metadata.Latest().Tenants {
 				l.account(t.Key).learn(t, current, previous)
+				if !late || lateRounds > lateMax {
+					l.account(t.Key).count(t.Key, current)
+				}
 			}
 			previous = current
 		}
@@ -112,7 +123,8 @@ func (l *Limiter) ledBytes() map[tenancy.Key]int64 {
 	return stored
 }
 
-func (l *Limiter) ask(ctx context.Context, s *metadata.State) reports {
+// ask also reports whether the time has run out before a broker answered.
+func (l *Limiter) ask(ctx context.Context, s *metadata.State) (_ reports, late bool) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	brokers := s.SortedBrokers()
@@ -139,23 +151,30 @@ func (l *Limiter) ask(ctx context.Context, s *metadata.State) reports {
 			out[brokers[i].ID] = answer
 		}
 	}
-	return out
+	return out, ctx.Err() != nil
+}
+
+func (a *account) count(k tenancy.Key, current reports) {
+	stored, connections := a.storedHere.Load(), int64(0)
+	for _, report := range current {
+		stored += report[k].stored
+		connections += report[k].connections
+	}
+	before := a.stored.Swap(stored)
+	a.storedConfirmed.Store(min(stored, before))
+	a.connectionsElsewhere.Store(connections)
 }
 
 func (a *account) learn(t *tenancy.Tenant, current, previous reports) {
 	var produce, fetch traffic
-	stored, connections := a.storedHere.Load(), int64(0)
 	for id, report := range current {
 		u, before := report[t.Key], previous[id][t.Key]
 		if previous[id] == nil { // the totals cover an unknown time, and cannot be charged
 			before = u
 		}
-		stored, connections = stored+u.stored, connections+u.connections
 		produce.add(u.produce, before.produce)
 		fetch.add(u.fetch, before.fetch)
 	}
-	a.storedConfirmed.Store(min(stored, a.stored.Swap(stored)))
-	a.connectionsElsewhere.Store(connections)
 	a.produce.learn(time.Now(), t.Limits.ProduceBytesPerSecond, produce)
 	a.fetch.learn(time.Now(), t.Limits.FetchBytesPerSecond, fetch)
 }

@@ -1,7 +1,7 @@
 // Package tenantlimit enforces tenants' limits on stored bytes, connections and throughput across the cluster.
 //
 // Each broker counts what it serves, and asks the other brokers for their counts once a second. Requests are decided
-// locally and never wait for another broker. A broker that does not answer counts as unused, so a fault loosens the
+// locally and never wait for another broker. A broker that stays silent counts as unused, so a fault loosens the
 // limits instead of refusing clients. Nothing is stored. The metadata enforces the limit on partitions.
 //
 // The package also divides the processors of a busy broker among tenants; see processor.go.
