@@ -39,6 +39,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/audit"
 	"github.com/flotilla-log/flotilla/broker/auth"
+	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/controller"
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/descriptors"
@@ -216,6 +217,7 @@ type Broker struct {
 
 	disk     *disktime.Timer
 	presence *presence.Detector
+	calls    calls.Peers // the transport, with a relay around failed links
 	health   healthState
 
 	// closers end the parts that are up, in reverse order of their start.

@@ -8,6 +8,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
+	"github.com/flotilla-log/flotilla/broker/internal/peers/relay"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/partition"
@@ -28,9 +29,14 @@ var (
 
 // handleCalls registers all methods. They answer as soon as the transport listens.
 func (b *Broker) handleCalls() {
+	b.calls = calls.Contained(relay.New(b.transport, b.relayVia), b.panics)
 	handle(b, route.SyncMethod, b.onSync)
 	handle(b, methodAddr, func(_ context.Context, protocol string) (string, error) { return b.Addr(protocol), nil })
 	handle(b, methodStalls, func(context.Context, struct{}) ([]string, error) { return b.localStalls(), nil })
+	handle(b, methodLeader, func(_ context.Context, tp api.TopicPartition) (api.BrokerID, error) {
+		return b.route.FindLeader(tp)
+	})
+	methodHears.Handle(b.calls, func(_ context.Context, id api.BrokerID) (bool, error) { return b.hears(id), nil })
 	methodStopping.Handle(b.transport, func(context.Context, struct{}) (bool, error) { return b.stopping.Load(), nil })
 	methodClock.Handle(b.transport, func(context.Context, struct{}) (int64, error) {
 		return b.cfg.Seams.Clock().UnixMilli(), nil
@@ -38,7 +44,7 @@ func (b *Broker) handleCalls() {
 }
 
 func handle[Req, Resp any](b *Broker, m calls.Method[Req, Resp], serve func(context.Context, Req) (Resp, error)) {
-	m.Handle(calls.Contained(b.transport, b.panics), serveStarted(b, serve))
+	m.Handle(b.calls, serveStarted(b, serve))
 }
 
 // serveStarted refuses calls while the broker is starting, and gives errors their codes.
@@ -85,7 +91,7 @@ func (b *Broker) addrOf(ctx context.Context, id api.BrokerID, protocol string) (
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	return methodAddr.Call(ctx, b.transport, metadata.ServerAddress(id), protocol)
+	return methodAddr.Call(ctx, b.calls, metadata.ServerAddress(id), protocol)
 }
 
 func (b *Broker) onSync(ctx context.Context, _ struct{}) (bool, error) {

@@ -27,7 +27,7 @@ func (b *Broker) CaughtUp() error {
 		return errors.New("it is starting")
 	case !b.gate.IsOpen():
 		return errors.New(b.whyNotCurrent())
-	case view.Of(b.cfg.ID).Aside:
+	case view.Of(b.cfg.ID).Unready:
 		return errors.New("it is set aside: " + view.Cause(b.cfg.ID))
 	case delay == nil:
 		return errors.New("it is registering with the controller and opening its replicas")

@@ -10,9 +10,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/base/batching"
 	"github.com/flotilla-log/flotilla/broker/internal/health"
-	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
 	"github.com/flotilla-log/flotilla/broker/replicas"
@@ -31,6 +31,7 @@ type healthState struct {
 	// handedOver says that this broker is set aside, and leads no partition.
 	handedOver atomic.Bool
 	timesAside atomic.Int64
+	relay      relayState
 }
 
 func (b *Broker) healthView() health.View {
@@ -56,14 +57,17 @@ func (b *Broker) watchHealth(context.Context) error {
 		load = new(batching.CPU).Load
 	}
 	monitor := health.New(health.Config{
-		Self: b.cfg.ID, Peers: b.route.Peers, Disk: b.disk, Situation: b.healthSituation, Reach: b.presence.Reach,
-		Probe: b.probeDisk, Sync: b.route.Sync, Apply: b.applyHealth,
+		Self: b.cfg.ID, Peers: calls.Contained(b.transport, b.panics), Disk: b.disk, Situation: b.healthSituation,
+		Reach: b.presence.Reach, Probe: b.probeDisk, Sync: b.route.Sync, Apply: b.applyHealth,
 		ShortOfCPU: func() bool { return load() >= saturatedLoad },
 	})
 	var running sync.WaitGroup
 	running.Go(func() { monitor.Run(b.ctx) })
 	running.Go(b.logHealth)
 	b.wg.Go(b.handOverWhileAside)
+	b.wg.Go(b.dropWaitingClients)
+	b.wg.Go(b.watchRelay)
+	b.wg.Go(b.yieldController)
 	b.closers = append(b.closers, running.Wait)
 	return nil
 }
@@ -77,7 +81,7 @@ func (b *Broker) probeDisk() {
 func (b *Broker) healthSituation() health.Situation {
 	state, self := b.node.Latest(), b.cfg.ID
 	s := health.Situation{Starting: !b.gate.IsOpen(), Leads: !b.health.handedOver.Load(),
-		Automatic: state.SetsAsideAutomatically(self), Manual: state.IsSetAside(self)}
+		Automatic: state.SetsAsideAutomatically(self), Manual: state.IsSetAside(self), Relays: b.health.relay.works.Load()}
 	if state.Brokers[self] == nil {
 		return s
 	}
@@ -122,31 +126,6 @@ func (b *Broker) applyHealth(v health.View) {
 	b.health.applied.Notify()
 }
 
-// divertClients keeps the clients that look for leaders for as long as this broker can tell them where those are, or
-// leads a partition that no other broker can take.
-func (b *Broker) divertClients(own *health.Report) {
-	var refusal error
-	if own.Aside {
-		refusal = api.Errorf(api.CodeLeaderNotAvailable, "broker %d is set aside: use another broker, and see "+
-			"'flotilla cluster status' for the cause", b.cfg.ID)
-	}
-	for _, l := range b.listeners {
-		if socket, ok := l.socket.(*server.Suspendable); ok {
-			socket.Suspend(own.Closed)
-		}
-	}
-	for protocol, front := range b.fronts {
-		switch {
-		case protocol.Audience == server.Leased:
-			front.Divert(refusal, own.EndsLeases())
-		case protocol.Audience == server.AnyBroker, protocol.Audience == server.Leaders && own.Closed:
-			front.Divert(refusal, own.Unavailable)
-		default:
-			front.Divert(nil, false)
-		}
-	}
-}
-
 // awaitHealth waits for the next view. It returns false when the broker stops.
 func (b *Broker) awaitHealth() bool {
 	select {
@@ -184,7 +163,7 @@ func (b *Broker) logHealth() {
 		}
 		switch {
 		case aside && !wasAside:
-			b.log.Warn("this broker is set aside: it gives up its leaderships and takes no new clients")
+			b.log.Warn("this broker is set aside: it gives up its leaderships")
 		case !aside && wasAside:
 			b.log.Info("this broker is in service again")
 		}

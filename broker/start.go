@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/controller"
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/group"
@@ -246,11 +245,11 @@ func (b *Broker) openMetadata(context.Context) error {
 	b.nodeRef.Store(n)
 	t := b.cfg.Timing
 	b.route = route.New(route.Config{
-		ID: b.cfg.ID, Metadata: n, Peers: calls.Contained(b.transport, b.panics), Logger: b.log, Panics: b.panics,
+		ID: b.cfg.ID, Metadata: n, Peers: b.calls, Logger: b.log, Panics: b.panics,
 		Replicas: func() *replicas.Manager { return b.replicas },
 		Self:     b.self, Alive: b.isAlive, Synced: b.gate.IsOpen, Stopping: b.stopping.Load, Go: b.wg.Go, Context: b.ctx,
 		CallTimeout: t.CallTimeout, AppendTimeout: t.AppendTimeout, LeaderWait: t.LeaderWait,
-		Unavailable: b.endsLeases, Closed: b.isClosed,
+		Unavailable: b.endsLeases, Closed: b.isClosed, LinkFailed: b.linkFailed, ToldLeader: b.toldLeader,
 	})
 	b.closers = append(b.closers, b.closeMetadata, b.route.Close)
 	return nil

@@ -56,6 +56,10 @@ type Config struct {
 	// Unavailable says that a sick broker serves at most the partitions that it leads, and Closed that it serves
 	// nothing. Both may be nil.
 	Unavailable, Closed func(api.BrokerID) bool
+	// LinkFailed says that a broker runs, but that the replicas here do not hear it. It may be nil.
+	LinkFailed func(api.BrokerID) bool
+	// ToldLeader returns the leader that another broker has named while this one is too sick to know it. It may be nil.
+	ToldLeader func(*metadata.Partition) (api.BrokerID, bool)
 }
 
 // Router knows which broker leads which partition, and this broker, as far as those who serve clients have to.
@@ -200,6 +204,11 @@ func (r *Router) confirmTopic(tp api.TopicPartition, synced bool) error {
 
 // Leader is the broker to ask about a partition: this one if it leads, and NoBroker during an election.
 func (r *Router) Leader(p *metadata.Partition) api.BrokerID {
+	if r.ToldLeader != nil {
+		if leader, told := r.ToldLeader(p); told {
+			return leader
+		}
+	}
 	h := r.Replicas().Get(p)
 	if h != nil && h.Leads() {
 		return r.ID
@@ -219,6 +228,9 @@ func (r *Router) leaderOf(p *metadata.Partition, h *replicas.Replica) api.Broker
 				leader = id
 			}
 		}
+	}
+	if leader == api.NoBroker && r.LinkFailed != nil && r.LinkFailed(p.Leader) {
+		leader = p.Leader
 	}
 	if leader == r.ID || !r.Serves(leader) {
 		return api.NoBroker

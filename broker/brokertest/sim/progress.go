@@ -107,8 +107,9 @@ func (p *prober) completed(since time.Time) error {
 
 // stalled returns an error if a round has taken longer than the limit since a time.
 func (p *prober) stalled(since time.Time, limit time.Duration) error {
+	limit += health.ClientGrace
 	if p.leased {
-		limit += health.LeaseGrace
+		limit = max(limit, 25*second) // a broker that is cut off keeps its MQTT lease for 20 s
 	}
 	all := p.latencies(since)
 	if len(all) == 0 || slices.Max(all) <= limit {

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/partition/transport"
 )
 
@@ -20,56 +21,94 @@ func (m *model) heal() {
 	m.brokers[2].hangs = false
 }
 
-func (m *model) keepsLeases(d time.Duration) {
+// sparesClients checks that no broker refuses or disconnects a client, and that a majority stays ready.
+func (m *model) sparesClients(d time.Duration) {
 	m.t.Helper()
 	for took := step; took <= d; took += step {
 		m.step()
+		unready := 0
 		for id, b := range m.brokers {
-			if b.own.EndsLeases() {
-				m.t.Fatalf("after %v, broker %d ends its leases: %+v", took, id, b.own)
+			r := b.own
+			unready += oneIf(r.Unready)
+			if r.Refuses || r.Diverts || r.DropsWaiting || r.Closed || r.EndsLeases() || 2*unready >= len(m.brokers) {
+				m.t.Fatalf("after %v, broker %d harms its clients: %+v", took, id, r)
 			}
 		}
 	}
 }
 
-func TestBrokerGivesUpNoLeaseInAShortOutage(t *testing.T) {
+func TestShortOutageCostsNoClient(t *testing.T) {
 	for name, begin := range outages {
 		t.Run(name, func(t *testing.T) {
 			m := newModel(t, 3)
 			m.brokers[2].staleMetadata = true // the time to catch up does not count either
 			for range 5 {
 				begin(m)
-				m.keepsLeases(12 * time.Second)
-				if !m.brokers[2].own.Unavailable {
-					t.Fatal("the clients without state have not moved")
-				}
+				m.sparesClients(9 * time.Second)
 				m.heal()
-				m.keepsLeases(3 * time.Second)
+				m.sparesClients(time.Minute)
 			}
-			m.keepsLeases(time.Minute)
 		})
 	}
 }
 
-func TestLastingOutagesEndLeases(t *testing.T) {
+func TestLastingOutageEndsLeasesLast(t *testing.T) {
 	for name, begin := range outages {
 		t.Run(name, func(t *testing.T) {
 			m := newModel(t, 3)
 			sick := m.brokers[2]
 			sick.staleMetadata = true
 			begin(m)
-			m.pass(6*time.Second + LeaseGrace)
-			if !sick.own.EndsLeases() {
-				t.Fatalf("its clients stay stuck: %+v", sick.own)
+			m.pass(8*time.Second + ClientGrace)
+			want := Treatment{Unready: true, Refuses: true, Diverts: true, DropsWaiting: sick.own.Fault != CutOff}
+			if sick.own.Treatment != want || sick.own.EndsLeases() {
+				t.Fatalf("after the grace period: %+v", sick.own)
 			}
+			m.pass(staleMax)
 			m.heal()
 			m.pass(catchUpMax - step)
 			if !sick.own.EndsLeases() {
-				t.Fatalf("it takes leases before its metadata is current: %+v", sick.own)
+				t.Fatalf("it has leases before its metadata is current: %+v", sick.own)
 			}
-			m.pass(time.Second)
-			m.keepsLeases(time.Minute)
+			m.pass(time.Minute)
+			m.sparesClients(time.Minute)
 		})
+	}
+}
+
+func TestNoClientIsSentAwayIfNoBrokerServesItBetter(t *testing.T) {
+	t.Run("calls get around a failed link", func(t *testing.T) {
+		m := newModel(t, 3)
+		m.relays = true
+		m.sever(0, 2)
+		m.sparesClients(2 * staleMax)
+	})
+	t.Run("a disk hangs, and another broker dies", func(t *testing.T) {
+		m := newModel(t, 3)
+		m.brokers[2].hangs = true
+		m.within(hungAfter, 2)
+		m.brokers[0].crashed = true
+		m.sparesClients(2 * staleMax)
+	})
+	t.Run("half of the brokers are missing", func(t *testing.T) {
+		o := observation{brokers: 6, unreachable: []api.BrokerID{1, 2, 3}, leads: true}
+		if o.othersServeBetter(&Report{Aside: true, Fault: CutOff}) {
+			t.Error("a leader gives way to brokers that may have lost power")
+		}
+	})
+}
+
+func TestFacesOnlyFailedLink(t *testing.T) {
+	v := View{1: {Broker: 1, FailedLinks: []Link{{Peer: 2}}},
+		2: {Broker: 2, Aside: true, Fault: FailedLink, FailedLinks: []Link{{Peer: 1}}}}
+	for id, want := range map[api.BrokerID]bool{1: true, 2: false, 3: false} {
+		if v.FacesOnlyFailedLink(id) != want {
+			t.Errorf("broker %d: want %v", id, want)
+		}
+	}
+	v[3] = &Report{Broker: 3, FailedLinks: []Link{{Peer: 2}}}
+	if v.FacesOnlyFailedLink(1) {
+		t.Error("the controller would move between two failed links")
 	}
 }
 

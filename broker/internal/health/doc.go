@@ -19,6 +19,6 @@
 //     have each other's reports. A broker that is cut off from the majority cannot know of the others, and is exempt.
 //  5. A report expires unless it is repeated, so a broker that has stopped is never taken for sick.
 //  6. Durations are counted in steps, so a pause of the process proves nothing.
-//  7. What destroys state comes last. Leaderships and clients without state move at once, and a broker gives up its
-//     leases only after LeaseGrace. A majority that cannot connect to it ends them sooner: see package presence.
+//  7. What destroys state comes last. Leaderships move at once. A client is disconnected only after ClientGrace, and
+//     one with state only if it waits while a majority runs without this broker, or when its lease ends (clients.go).
 package health

@@ -18,6 +18,7 @@ type model struct {
 	brokers []*modelBroker // by ID, from 0
 	cut     map[[2]int]bool
 	off     bool // the automation
+	relays  bool
 }
 
 type modelBroker struct {
@@ -80,6 +81,7 @@ func (m *model) decide(id int, b *modelBroker) {
 		disk:      disktime.Sample{Stalled: b.stalled, Latency: b.latency, InUse: true, BytesPerSecond: b.written},
 		automatic: !m.off, manual: b.manual, shortOfCPU: func() bool { return b.shortOfCPU },
 		leads: b.leads, synced: b.rule.awaitsMetadata() && !b.staleMetadata}
+	o.relays = m.relays
 	o.disk.StuckRead = b.stuckRead
 	b.contacts = b.contacts.observe(o, peers, len(m.brokers), func(id api.BrokerID) presence.State {
 		if m.brokers[id].frozen {

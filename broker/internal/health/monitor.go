@@ -29,6 +29,8 @@ type Situation struct {
 	Starting, Leads bool
 	// Automatic and Manual are the settings metadata.AutoSetAside and metadata.SetAside.
 	Automatic, Manual bool
+	// Relays says that the broker has current metadata, and that its calls get around its failed links.
+	Relays bool
 }
 
 // Config is what a Monitor needs. All fields are required. Only Probe and Sync may block.
@@ -118,6 +120,7 @@ func (m *Monitor) step(ctx context.Context) {
 	o := &observation{self: m.cfg.Self, brokers: len(s.Peers) + 1, others: m.others(), starting: s.Starting,
 		leads: s.Leads, automatic: s.Automatic, manual: s.Manual, shortOfCPU: m.cfg.ShortOfCPU}
 	o.disk = m.cfg.Disk.Sample(step)
+	o.relays = s.Relays
 	o.synced = m.synced.Swap(false)
 	m.contacts = m.contacts.observe(o, s.Peers, s.Voters, m.cfg.Reach)
 	own := m.rule.decide(o)

@@ -83,15 +83,16 @@ type Report struct {
 	// Fault has lasted for FaultFor.
 	Fault    Fault
 	FaultFor time.Duration
-	// Aside says that the broker takes no leadership and no new clients. It has done so for AsideFor. If it is
+	// Aside says that the broker leaves leaderships to the others. It has done so for AsideFor. If it is
 	// Recovering, it returns in ReturnsIn.
 	Aside               bool
 	AsideFor, ReturnsIn time.Duration
-	// Unavailable says that it has also disconnected the clients whose requests it would have to forward. Closed says
-	// that it has disconnected those that look for leaders too.
+	// Unavailable says that its metadata may be stale, and that it may leave requests unanswered. Closed says that it
+	// refuses even the clients that look for leaders.
 	Unavailable, Closed bool
-	// KeepsLeases exempts the clients whose connections have state, such as exclusive queues and wills.
+	// KeepsLeases says that it goes on renewing its leases while it is Unavailable.
 	KeepsLeases bool
+	Treatment
 }
 
 // EndsLeases reports whether the broker has given up its leases, and has disconnected the clients that they hold.

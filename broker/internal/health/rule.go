@@ -18,14 +18,6 @@ const (
 	hungAfter    = 4 * time.Second
 	contrastFor  = 1500 * time.Millisecond
 
-	// closeAfter is the time for the elections before a leader whose disk hangs disconnects its Kafka clients. They then
-	// ask for the new leaders at once, and franz-go does not ask again for about 8 s.
-	closeAfter = time.Second
-
-	// LeaseGrace is how long a broker must have been unable to serve, without a break, before it ends its leases. That
-	// deletes exclusive queues and publishes wills, so it waits about as long as it does for the answer to a renewal.
-	LeaseGrace = 10 * time.Second
-
 	// A disk is slow once its syncs have taken slowLatency, and slowFactor times as long as those of a majority, for
 	// slowAfter. It stays so down to half of the latency and of the factor.
 	slowLatency = 10 * time.Millisecond
@@ -69,6 +61,7 @@ type observation struct {
 	automatic, manual bool // the settings
 	// synced says that the metadata has just been confirmed to be current.
 	synced bool
+	relays bool // see Situation
 }
 
 // rule decides about one broker. It has no clock and does no I/O. The zero value is a healthy broker.
@@ -107,14 +100,11 @@ func (u *rule) decide(o *observation) Report {
 	r.Aside = o.allows(r.Fault, r.Fault < Manual && !reconnecting)
 	u.countHold(&r)
 	u.countCatchUp(o, &r)
-	u.unable = lasted(u.unable, r.Aside && r.Fault.preventsService())
-	r.KeepsLeases = u.unable <= LeaseGrace && !u.last.EndsLeases()
 	if r.Fault == Recovering && !r.Aside {
 		r.Fault = None
 	}
 	r.FaultFor = lasted(u.last.FaultFor, r.Fault != None && r.Fault == u.last.Fault)
-	deposed := r.Fault == HungDisk && r.FaultFor >= closeAfter
-	r.Closed = r.Unavailable && (deposed || !o.leads)
+	u.treatClients(o, &r)
 	r.AsideFor = lasted(u.last.AsideFor, r.Aside)
 	suspect := o.disk.Stalled >= suspectAfter || o.disk.InUse && o.disk.Latency >= slowLatency
 	r.WantsProbes = o.brokers > 2 && (suspect || u.slower > 0 || r.Fault == Recovering)

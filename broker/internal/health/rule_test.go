@@ -13,11 +13,11 @@ func TestHangingDisk(t *testing.T) {
 	sick := m.brokers[2]
 	sick.hangs, sick.leads = true, true
 	m.stays(hungAfter - step)
-	m.stays(closeAfter, 2)
+	m.stays(ClientGrace, 2)
 	if sick.own.Closed {
-		t.Error("clients are sent away before the elections")
+		t.Error("clients are sent away in a short fault")
 	}
-	m.stays(26*time.Second+step-closeAfter, 2)
+	m.stays(26*time.Second+step-ClientGrace, 2)
 	m.allSay("broker 2 is set aside: the disk of broker 2 has not finished a sync for 30 s")
 	if !sick.own.Closed {
 		t.Error("a broker whose disk hangs keeps clients")

@@ -190,4 +190,6 @@ type Homes interface {
 	Enqueue(*Queue, []Arrival) []error
 	// Release cancels a local connection's consumers and requeues its messages.
 	Release(Owner)
+	// ConsumesFromCluster reports whether a local connection consumes from anything but this broker's volatile queues.
+	ConsumesFromCluster(Owner) bool
 }

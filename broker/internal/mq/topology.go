@@ -70,6 +70,8 @@ type Connection interface {
 	OpenChannel(context.Context) error
 	// CloseChannel undoes OpenChannel. Close undoes all, and must not overlap with either.
 	CloseChannel()
+	// ConsumesFromCluster is that of Homes. Any goroutine may call it.
+	ConsumesFromCluster() bool
 	// Close cancels its consumers, requeues its unacknowledged messages and deletes its exclusive queues.
 	Close()
 }

@@ -180,6 +180,8 @@ type Session interface {
 	Present() bool
 	// Admitted reports whether the ACLs still allow the client some topic. Callbacks may call it.
 	Admitted() bool
+	// Subscribed reports whether the session has a subscription. Any goroutine may call it.
+	Subscribed() bool
 	// MaxMessage returns the size of the largest message that one of the tenant's topics accepts.
 	MaxMessage() int
 	// Counters returns the counters of the tenant, to which the caller adds the connection's traffic.

@@ -40,6 +40,9 @@ type Introduction struct {
 	// Overloaded replaces Disconnect when the broker is short of memory. Clients must take its error as retriable. It may
 	// be nil.
 	Overloaded func(reason string)
+	// Waiting reports whether the client awaits an answer, or messages that come from the disk or from other brokers. Any
+	// goroutine may call it. If it is nil, the client always counts as waiting.
+	Waiting func() bool
 }
 
 // requester is who has sent a request in a protocol with a login per request. Its strings are labels.

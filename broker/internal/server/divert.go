@@ -29,9 +29,9 @@ type diversion struct {
 	since time.Time
 }
 
-// Divert refuses new clients with a retriable error, until it is called with nil. With all, it also closes the open
-// connections, which ends the requests that are stuck in them. Every client takes that as it takes a broker's crash.
-// Divert does not block. Calls must not overlap.
+// Divert refuses new clients with a retriable error, until it is called with nil. With all, it also refuses the
+// requests of connected clients, and closes the connections in which one may be stuck. Every client takes that as it
+// takes a broker's crash. Divert does not block. Calls must not overlap.
 func (s *Server) Divert(err error, all bool) {
 	if err == nil {
 		s.diverted.Store(nil)
@@ -46,12 +46,44 @@ func (s *Server) Divert(err error, all bool) {
 		return
 	}
 	s.Conns.eachOpen(func(c *Conn) {
-		if !s.Transport.DivertsRequests || !c.client.since.After(d.since) {
-			c.client.ended.Store(true)
-			time.AfterFunc(0, func() { _ = c.Close() }) // closing TLS can wait for a stalled client
+		refused := s.Transport.DivertsRequests && c.client.since.After(d.since)
+		if !refused && c.mayWait() {
+			c.disconnect(nil, "")
 		}
 	})
 }
+
+func (c *Conn) mayWait() bool {
+	in := c.client.introduction.Load()
+	return in == nil || in.Waiting == nil || in.Waiting()
+}
+
+// waitMax is how long a client must be waiting until CloseWaiting takes it for stuck.
+const waitMax = time.Second
+
+// Waits has the times since which clients have been found waiting without a break.
+type Waits map[*Conn]time.Time
+
+// CloseWaiting closes the connections that have been waiting in all calls for waitMax. It takes its previous result.
+func (s *Server) CloseWaiting(before Waits) Waits {
+	after := Waits{}
+	s.Conns.eachOpen(func(c *Conn) {
+		since, known := before[c]
+		switch {
+		case !c.mayWait():
+		case !known:
+			after[c] = time.Now()
+		case time.Since(since) < waitMax:
+			after[c] = since
+		default:
+			c.disconnect(nil, "")
+		}
+	})
+	return after
+}
+
+// CloseAll closes all connections. It does not block.
+func (s *Server) CloseAll() { s.Conns.eachOpen(func(c *Conn) { c.disconnect(nil, "") }) }
 
 // Diverted returns the error with which to refuse a request on a connection, or nil. The connection may be nil.
 func (s *Server) Diverted(nc net.Conn) error {

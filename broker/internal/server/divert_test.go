@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/http"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func TestDivertHTTP(t *testing.T) {
@@ -52,4 +54,34 @@ func TestDivertHTTP(t *testing.T) {
 	expect("its retry", old, "/", http.StatusServiceUnavailable)
 	s.Divert(nil, false)
 	expect("in service again", late, "/", http.StatusOK)
+}
+
+func TestOnlyWaitingClientsAreClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := NewServer(Config{Name: "test"})
+		connect := func(waiting func() bool) *Conn {
+			socket, _ := net.Pipe()
+			c := &Conn{Conn: socket, conns: s.Conns, remote: &net.TCPAddr{}}
+			c.closed.Store(true) // it has no place to give back
+			s.Conns.byAddr.Store(c.remote, c)
+			Introduce(c, Introduction{Waiting: waiting})
+			return c
+		}
+		var round int
+		idle := connect(func() bool { return false })
+		served := connect(func() bool { return round%2 == 0 })
+		stuck := connect(func() bool { return true })
+		var waits Waits
+		for round = range 20 {
+			waits = s.CloseWaiting(waits)
+			<-time.After(waitMax / 2)
+		}
+		if !stuck.client.ended.Load() || served.client.ended.Load() {
+			t.Error("want the stuck client closed, and the one that gets answers connected")
+		}
+		s.Divert(errors.New("sick"), true)
+		if idle.client.ended.Load() || s.Diverted(idle) == nil {
+			t.Error("want the idle client connected, and its next request refused")
+		}
+	})
 }

@@ -33,6 +33,10 @@ const (
 	BrokerStalls   = 0x021D
 	SecretsKeys    = 0x02E0
 	BrokerAddress  = 0x0970
+	BrokerRelay    = 0x0974
+	BrokerRelayed  = 0x0975
+	BrokerHears    = 0x0976
+	BrokerLeader   = 0x0977
 	LoadReport     = 0x0A40
 	LoadUsage      = 0x0A00
 	LoadPressure   = 0x0A01
@@ -269,6 +273,10 @@ var names = map[uint16]string{
 	BrokerStatus:          "broker.status",
 	BrokerStalls:          "broker.stalls",
 	BrokerAddress:         "broker.address",
+	BrokerRelay:           "broker.relay",
+	BrokerRelayed:         "broker.relayed",
+	BrokerHears:           "broker.hears",
+	BrokerLeader:          "broker.leader",
 	ClientsList:           "clients.list",
 	ClientsClose:          "clients.close",
 	ClientsProducers:      "clients.producers",

@@ -118,6 +118,10 @@ func (c *conn) step() error {
 
 func (c *conn) disconnect(reason string) { c.Abort(connectionForced.errorf("%s", reason)) }
 
+func (c *conn) waiting() bool {
+	return c.Handling() || c.unstored.Load() > 0 || c.registered.ConsumesFromCluster()
+}
+
 // finish releases all that the connection holds, and only then tells the client. A client that reconnects at once thus
 // finds its messages requeued and its exclusive queues deleted.
 func (c *conn) finish(err error) {

@@ -90,6 +90,7 @@ func (fakeHandle) Reserve(int) error { return nil }
 func (fakeHandle) Unreserve(int)     {}
 
 func (fakeHandle) OpenChannel(context.Context) error { return nil }
+func (fakeHandle) ConsumesFromCluster() bool         { return false }
 func (fakeHandle) CloseChannel()                     {}
 func (fakeHandle) Cancel(context.Context) error      { return nil }
 func (fakeHandle) Allow(int64)                       {}

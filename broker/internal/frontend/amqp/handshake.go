@@ -157,7 +157,7 @@ func (c *conn) open() error {
 	}
 	c.registered, c.owner, c.holder = registered, registered.Owner(), registered.Holder()
 	server.Introduce(c.nc.Conn, server.Introduction{ClientID: c.info.ID, Software: c.info.Software,
-		Version: c.info.Version, Disconnect: c.disconnect})
+		Version: c.info.Version, Disconnect: c.disconnect, Waiting: c.waiting})
 	c.send(newMethod(0, connectionOpenOK).short(""))
 	return nil
 }

@@ -212,7 +212,17 @@ func (c *conn) describe() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	server.Introduce(c.nc, server.Introduction{ClientID: c.about.ID, Software: c.about.Software,
-		Version: c.about.Version, Disconnect: func(string) { c.end() }})
+		Version: c.about.Version, Disconnect: func(string) { c.end() }, Waiting: c.waiting})
+}
+
+// waiting reports whether a request has yet to be answered.
+func (c *conn) waiting() bool {
+	all := int64(c.s.opts.MaxInflight)
+	idle := c.inflight.TryAcquire(all)
+	if idle {
+		c.inflight.Release(all)
+	}
+	return !idle
 }
 
 // read takes in requests until the client has sent its last one or does something wrong.
@@ -257,6 +267,9 @@ func (c *conn) next() (*request, error) {
 	size, err := c.awaitSize()
 	if err != nil {
 		return nil, err
+	}
+	if c.s.front.Diverted(c.nc) != nil { // the client was idle when a sick broker sent the others away
+		return nil, net.ErrClosed
 	}
 	if size < fixedHeader {
 		return nil, fmt.Errorf("%w: a request of %d bytes", errMalformed, size)
@@ -325,8 +338,7 @@ func (c *conn) awaitSize() (int, error) {
 		if !errors.Is(err, os.ErrDeadlineExceeded) || c.s.stopping.Err() != nil {
 			return 0, err
 		}
-		if all := int64(c.s.opts.MaxInflight); c.inflight.TryAcquire(all) {
-			c.inflight.Release(all)
+		if !c.waiting() {
 			return 0, io.EOF
 		}
 	}

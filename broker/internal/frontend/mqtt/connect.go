@@ -112,11 +112,18 @@ func (c *conn) openSession(req mqtt.ConnectRequest) error {
 		if c.session, err = mqtt.Connect(ctx, c.broker, req); err == nil {
 			server.Introduce(c.nc.Conn, server.Introduction{ClientID: req.ClientID, Software: "MQTT",
 				Version:    c.version.String(),
+				Waiting:    c.waiting,
 				Disconnect: func(reason string) { c.Abort(packet.AdministrativeAction.Errorf("%s", reason)) },
 				Overloaded: func(string) { c.Abort(server.ErrNoMemory) }})
 		}
 		return err
 	})
+}
+
+func (c *conn) waiting() bool {
+	var answered bool
+	c.locked(func() { answered = c.acks.complete() })
+	return !answered || c.Handling() || c.session.Subscribed()
 }
 
 // call runs a request to the cluster within the client's request quota.

@@ -219,3 +219,13 @@ func (d *Dispatcher) disown(c *consumer) {
 		delete(d.owned, c.info.Owner)
 	}
 }
+
+// ConsumesFromCluster implements mq.Homes.
+func (d *Dispatcher) ConsumesFromCluster(owner mq.Owner) bool {
+	for _, c := range d.ownedBy(owner) {
+		if q := c.p.queue; q.Topic != "" || q.Home != d.route.ID {
+			return true
+		}
+	}
+	return false
+}

@@ -128,11 +128,17 @@ func (c *Conn) Open(h Hello) error {
 	}
 	c.socket.LiftDeadline()
 	server.Introduce(c.nc.Conn, server.Introduction{Protocol: c.protocol, ClientID: info.ID, Software: info.Software,
-		Version: info.Version, Disconnect: c.disconnect})
+		Version: info.Version, Disconnect: c.disconnect, Waiting: c.waiting})
 	return nil
 }
 
 func (c *Conn) disconnect(reason string) { c.Abort(Errorf(Unavailable, "%s", reason)) }
+
+func (c *Conn) waiting() bool {
+	var unflushed bool
+	c.locked(func() { unflushed = c.epoch.unstored > 0 || len(c.epochs) > 0 })
+	return unflushed || c.socket.Handling() || c.registered.ConsumesFromCluster()
+}
 
 func (c *Conn) register(h Hello, info server.ClientInfo) error {
 	registered, err := invoke(c.ctx, c, mq.OpOpenConnection, mq.Topology.OpenConnection, mq.ConnectionRequest{

@@ -100,6 +100,10 @@ func (h *homes) Release(owner mq.Owner) {
 	h.Homes.Release(owner)
 }
 
+func (h *homes) ConsumesFromCluster(owner mq.Owner) bool {
+	return h.streams.Consumes(owner) || h.Homes.ConsumesFromCluster(owner)
+}
+
 // Statuses asks the dispatcher about queues, and package stream about streams.
 func (h *homes) Statuses(ctx context.Context, all []*mq.Queue, asker mq.Owner, use bool) []mq.QueueStatus {
 	var queues, streams []*mq.Queue

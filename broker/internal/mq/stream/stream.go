@@ -144,6 +144,9 @@ func (s *Service) Release(owner mq.Owner) {
 	}
 }
 
+// Consumes reports whether a connection has a consumer.
+func (s *Service) Consumes(owner mq.Owner) bool { return len(s.ownedBy(owner)) > 0 }
+
 func (s *Service) ownedBy(owner mq.Owner) []*consumer {
 	s.mu.Lock()
 	defer s.mu.Unlock()

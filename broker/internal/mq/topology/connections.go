@@ -78,6 +78,10 @@ func (c *connection) Reserve(bytes int) error { return c.topology.Reserve(c.owne
 
 func (c *connection) Unreserve(bytes int) { c.topology.Unreserve(c.owner, bytes) }
 
+func (c *connection) ConsumesFromCluster() bool {
+	return c.topology.cfg.Homes.ConsumesFromCluster(c.owner)
+}
+
 func (c *connection) Close() {
 	c.closed.Do(func() {
 		t := c.topology

@@ -222,3 +222,10 @@ func (x *session) leaveForbiddenShares() (refusal error) {
 	}
 	return refusal
 }
+
+// Subscribed implements mqtt.Session.
+func (x *session) Subscribed() bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return len(x.filters) > 0
+}

@@ -68,6 +68,7 @@ type Conn struct {
 
 	session     atomic.Pointer[api.Session] // never nil
 	interrupted atomic.Bool
+	listening   atomic.Bool   // the reader waits for input
 	waits       atomic.Int32  // see ReportBlocked
 	progress    chan struct{} // wakes the reader in Await
 	writer      writer

@@ -83,8 +83,13 @@ func (c *Conn) readBy(b []byte, deadline time.Time) (int, error) {
 		return 0, os.ErrDeadlineExceeded
 	}
 	defer c.EvictIfSlow()()
+	c.listening.Store(true)
+	defer c.listening.Store(false)
 	return c.opts.Stream.Read(b)
 }
+
+// Handling reports whether the reader is busy with the client's input. Any goroutine may call it.
+func (c *Conn) Handling() bool { return !c.listening.Load() }
 
 // Interrupt ends the current or next ReadOnce. Any goroutine may call it.
 func (c *Conn) Interrupt() {
