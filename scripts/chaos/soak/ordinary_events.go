@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os/exec"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/flotilla-log/flotilla/scripts/internal/netns"
@@ -43,6 +44,9 @@ var schedule = []event{
 	pauseOf("disk-blip", 2*time.Second, (*soak).hangDisk, needStrace),
 	pauseOf("disk-pause", 6*time.Second, (*soak).hangDisk, needStrace),
 	pauseOf("network-pause", 7*time.Second, (*soak).cutAllLinks, needNamespaces),
+	pauseOf("link-pause", 10*time.Second, (*soak).cutLink, needNamespaces),
+	pauseOf("packet-loss", 7*time.Second, (*soak).losePackets, needNamespaces),
+	pauseOf("cpu-blip", 2*time.Second, (*soak).withholdCPU, nil),
 }
 
 func eventNames() (names []string) {
@@ -175,4 +179,18 @@ func (s *soak) cutAllLinks(ctx context.Context, victim, other int) (func() error
 	}
 	healOthers, err := s.cutLink(ctx, other, nextBroker(other))
 	return func() error { return errors.Join(healVictim(), healOthers()) }, err
+}
+
+// losePackets loses a quarter of the packets on one link.
+func (s *soak) losePackets(_ context.Context, a, b int) (func() error, error) {
+	heal := func() error {
+		_, err := s.net.LoseNothing()
+		return err
+	}
+	return heal, errors.Join(s.net.Lose(a, b, 25), s.net.Lose(b, a, 25))
+}
+
+func (s *soak) withholdCPU(_ context.Context, victim, _ int) (func() error, error) {
+	heal := func() error { return s.procs.Signal(victim, syscall.SIGCONT) }
+	return heal, s.procs.Signal(victim, syscall.SIGSTOP)
 }

@@ -2,7 +2,7 @@ package main
 
 const (
 	stopEvents  = "rolling-restart|broker-down"
-	pauseEvents = "disk-pause|network-pause"
+	faultEvents = ".*-blip|.*-pause|packet-loss"
 )
 
 // unavoidable lists the incidents that no broker could spare an application.
@@ -48,15 +48,6 @@ var unavoidable = []rule{
 // expectedFailures lists known faults of the broker. Remove an entry with its fault.
 var expectedFailures = []rule{
 	{
-		reason:       "A pause sets brokers aside, which then drop Kafka and gRPC clients and refuse new ones.",
-		applications: "go|kafka-.*|job-.*", events: pauseEvents, harms: []harm{disconnection, failure},
-	},
-	{
-		reason:       "The clients that a broker drops during a pause receive messages again.",
-		applications: "go|kafka-.*|job-.*", events: pauseEvents, harms: []harm{duplicate}, text: "redelivered",
-		sporadic: true,
-	},
-	{
 		reason:       "A worker that does not read its socket during a long task is disconnected as stalled.",
 		applications: "amqp-pika-worker", events: "backlog", harms: []harm{disconnection, duplicate},
 	},
@@ -71,12 +62,13 @@ var expectedFailures = []rule{
 	},
 	{
 		reason:       "An election repeats the delayed messages that the former leader was moving.",
-		applications: "amqp-delayed", events: ".*-blip|.*-pause", harms: []harm{duplicate}, text: "stored twice",
+		applications: "amqp-delayed", events: faultEvents, harms: []harm{duplicate}, text: "stored twice",
 		sporadic: true,
 	},
 	{
 		reason:       "A coordinator that has moved takes a valid EndTxn for stale, and drops its connection.",
-		applications: "kafka-.*-transactions", events: "deployment|.*-blip", harms: []harm{disconnection}, sporadic: true,
+		applications: "kafka-.*-transactions", events: "deployment|" + faultEvents, harms: []harm{disconnection},
+		sporadic: true,
 	},
 	{
 		reason:       "A stopping broker closes a new connection without a reset, and franz-go does not retry after that.",

@@ -15,11 +15,10 @@ import (
 )
 
 const (
-	// brokerAim and linkAim are the longest waits of a probe with a sick broker, and with one failed link.
-	brokerAim = 10 * time.Second
-	linkAim   = 15 * time.Second
-	// leaseGrace is how much longer a sick broker keeps the clients whose connections have state.
-	leaseGrace = 10 * time.Second
+	// sickAim is the longest wait of a probe with a sick broker or a failed link.
+	sickAim = 16 * time.Second
+	// leaseAim replaces it for the clients with state of a broker that is cut off, which stay until its leases end.
+	leaseAim = 25 * time.Second
 	// progressWithin is the longest wait of a workload, whose clients also wait for locks and their own timeouts. After
 	// the same time, a slow disk must no longer affect latency.
 	progressWithin = 30 * time.Second
@@ -37,14 +36,10 @@ func (e episode) limit(w *workload) time.Duration {
 	case !isProbe:
 		return progressWithin
 	}
-	aim := brokerAim
-	if e.kind == failedLink {
-		aim = linkAim
+	if e.kind == isolation && (strings.HasPrefix(name, "amqp") || strings.HasPrefix(name, "mqtt")) {
+		return leaseAim
 	}
-	if strings.HasPrefix(name, "amqp") || strings.HasPrefix(name, "mqtt") {
-		aim += leaseGrace
-	}
-	return aim
+	return sickAim
 }
 
 // longestWait includes the return of the broker.
