@@ -115,7 +115,11 @@ func (b *Broker) askForLeaders() map[transport.GroupID]api.BrokerID {
 			continue
 		}
 		id, err := methodLeader.Call(ctx, b.transport, metadata.ServerAddress(peer), tp)
-		if err == nil && id != b.cfg.ID {
+		told := err == nil
+		if !told {
+			id, told = b.toldLeader(p) // the last answer is newer than what this broker knows itself
+		}
+		if told && id != b.cfg.ID {
 			leaders[p.Group] = id
 		}
 	}

@@ -33,14 +33,17 @@ func (b *Broker) openPresence() *presence.Detector {
 	return d
 }
 
-// leaseEvidence returns the evidence by which leaders end leases. A broker that has closed its listeners or given up its
-// leases counts as absent, so that they expire soon unless it renews them.
+// leaseEvidence returns the evidence by which leaders end leases. A broker that says that it is sick does not count as
+// overloaded, so its leases expire sooner unless it renews them.
 func (b *Broker) leaseEvidence() presence.Func {
 	witnesses := &presence.Witnesses{Own: b.presence.Of, Miss: b.othersMiss,
 		Go: func(ask func(context.Context)) { b.wg.Go(func() { ask(b.ctx) }) }}
 	return func(id api.BrokerID) presence.State {
-		if r := b.healthView().Of(id); r.Closed || r.EndsLeases() {
+		switch r := b.healthView().Of(id); {
+		case r.EndsLeases():
 			return presence.Absent
+		case r.Closed:
+			return min(witnesses.Of(id), presence.Stalled)
 		}
 		return witnesses.Of(id)
 	}

@@ -304,6 +304,7 @@ func (b *Broker) openReplicas(context.Context) error {
 	t := b.cfg.Timing
 	m, err := replicas.New(replicas.Config{
 		ID: b.cfg.ID, Incarnation: b.identity.Incarnation(), Dir: filepath.Join(b.cfg.DataDir, partitionsDir), FS: b.files,
+		Peers:  b.calls,
 		Stable: b.stable, Transport: b.transport, Metadata: b.node, Metrics: b.metrics, Logger: b.log, Now: b.cfg.Seams.Now,
 		InflightBytes: b.cfg.Memory.InflightBytes, TailCacheBytes: b.cfg.Memory.TailCacheBytes, Decoders: b.plan().Decoders,
 		DiskReserve: b.cfg.DiskReserve, Guard: &b.guard, Panics: b.panics, Remote: b.tiering.Remote,

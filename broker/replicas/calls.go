@@ -38,7 +38,10 @@ var (
 )
 
 func (m *Manager) handleCalls() {
-	peers := calls.Contained(m.cfg.Transport, m.cfg.Panics)
+	peers := m.cfg.Peers
+	if peers == nil {
+		peers = calls.Contained(m.cfg.Transport, m.cfg.Panics)
+	}
 	StatusMethod.Handle(peers, m.onStatus)
 	AgesMethod.Handle(peers, m.onAges)
 	methodDigests.Handle(peers, m.onDigests)

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
@@ -32,6 +33,7 @@ type Config struct {
 	FS          vfs.FS // with Dir
 	Stable      *stable.Store
 	Transport   *transport.Transport
+	Peers       calls.Peers // takes the handlers of peer calls; nil: Transport does
 	Metadata    *metadata.Node
 	Metrics     *metrics.Set
 	Logger      hclog.Logger

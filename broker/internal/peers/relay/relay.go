@@ -48,6 +48,7 @@ const (
 	noHandler   outcome = 2
 	notExecuted outcome = 3
 	unknown     outcome = 4
+	tooLarge    outcome = 5
 )
 
 type response struct {
@@ -108,8 +109,10 @@ func (p *Peers) Call(ctx context.Context, to raft.ServerAddress, m transport.Met
 		return nil, &transport.RemoteError{Code: resp.Code, Text: string(resp.Payload)}
 	case noHandler:
 		return nil, transport.ErrNoHandler
-	case notExecuted:
-		return nil, fmt.Errorf("%w: %s", transport.ErrUnreachable, resp.Payload)
+	case notExecuted: // the link may still work in this direction
+		return p.direct.Call(ctx, to, m, payload)
+	case tooLarge:
+		return nil, transport.ErrTooLarge
 	}
 	return nil, fmt.Errorf("%w: %s", transport.ErrConnLost, resp.Payload)
 }
@@ -144,7 +147,10 @@ func (p *Peers) onDeliver(ctx context.Context, req request) (response, error) {
 func lost(err error) response {
 	harmless := []error{transport.ErrUnreachable, transport.ErrBusy, transport.ErrNoHandler}
 	if slices.ContainsFunc(harmless, func(kind error) bool { return errors.Is(err, kind) }) {
-		return response{Outcome: notExecuted, Payload: []byte(err.Error())}
+		return response{Outcome: notExecuted}
+	}
+	if errors.Is(err, transport.ErrTooLarge) {
+		return response{Outcome: tooLarge}
 	}
 	return response{Outcome: unknown, Payload: []byte(err.Error())}
 }

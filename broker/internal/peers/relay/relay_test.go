@@ -74,6 +74,7 @@ func TestFailureOnTheWaySaysWhetherTheCallMayHaveRun(t *testing.T) {
 		refused: transport.ErrUnreachable, transport.ErrBusy: transport.ErrUnreachable,
 		transport.ErrNoHandler: transport.ErrUnreachable, transport.ErrConnLost: transport.ErrConnLost,
 		transport.ErrClosed: transport.ErrConnLost, context.DeadlineExceeded: transport.ErrConnLost,
+		transport.ErrTooLarge: transport.ErrTooLarge,
 	} {
 		for from, to := range map[raft.ServerAddress]raft.ServerAddress{"a": "c", "c": "b"} {
 			all := triangle()
