@@ -83,6 +83,9 @@ const (
 	firstStarts = 2 * time.Second
 	// CampaignPause is the least time between two elections that one replica starts.
 	CampaignPause = time.Second
+	// hungDelay is how much later a voter whose disk hangs has its turn. It may have the only complete log, and only one
+	// of its files may be affected.
+	hungDelay = time.Second
 	// slowly is the pause between tries once many have been in vain.
 	slowly = 5 * time.Second
 )
@@ -409,9 +412,6 @@ func (e *Elector) try() (again time.Duration, stands bool) {
 		e.mu.Unlock()
 		return 0, false
 	}
-	if e.standingOf(e.group.LocalAddr()) == transport.Hung {
-		return CampaignPause, false // its pre-votes would hold back the candidates that can store a term
-	}
 	if wait := e.waitForFirst(s); wait > 0 {
 		return wait, false
 	}
@@ -581,6 +581,7 @@ type preVotes struct {
 }
 
 // preVotes asks some voters whether they would vote for this replica in a term. With its own vote, quorum are needed.
+// A voter whose disk hangs may neither answer nor store its vote, so it is asked only if too few others can answer.
 func (e *Elector) preVotes(s *situation, term uint64, voters []raft.Server, quorum int) (result preVotes) {
 	req := &raft.RequestPreVoteRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(e.id),
@@ -598,22 +599,37 @@ func (e *Elector) preVotes(s *situation, term uint64, voters []raft.Server, quor
 		a.err = e.group.RequestPreVote(server.ID, server.Address, req, &a.RequestPreVoteResponse)
 		votes <- a
 	}
-	asked := 0
-	for _, server := range voters {
-		if e.group.Gone(server.Address) || e.standingOf(server.Address) == transport.Hung {
-			continue
-		}
+	asked, able := 0, 1 // able counts this replica, and the voters that have answered or may yet
+	start := func(server raft.Server) {
 		asked++
+		able++
 		if len(voters) == 1 { // as mostly when thousands of groups elect leaders
 			ask(server)
 		} else {
 			e.wg.Go(func() { ask(server) })
 		}
 	}
+	var hung []raft.Server
+	for _, server := range voters {
+		switch {
+		case e.group.Gone(server.Address):
+		case e.standingOf(server.Address) == transport.Hung:
+			hung = append(hung, server)
+		default:
+			start(server)
+		}
+	}
 	granted := 1
-	for ; granted < quorum && asked > 0; asked-- {
+	for ; granted < quorum; asked-- {
+		for ; able < quorum && len(hung) > 0; hung = hung[1:] {
+			start(hung[0])
+		}
+		if asked == 0 {
+			break
+		}
 		switch v := <-votes; {
 		case v.err != nil:
+			able--
 			result.closed = result.closed || errors.Is(v.err, transport.ErrUnknownGroup)
 		case v.Term > term:
 			result.later = max(result.later, v.Term)
@@ -656,7 +672,9 @@ func (e *Elector) answer(req *raft.RequestPreVoteRequest) (granted, answered boo
 		e.held.until(s.leader, s.term, s.last).After(now) && e.held.candidate != raft.ServerID(req.ID) {
 		return false, true
 	}
-	e.held = held{candidate: raft.ServerID(req.ID), term: req.Term, last: theirs, since: now, span: e.patience()}
+	if e.standingOf(raft.ServerAddress(req.Addr)) != transport.Hung { // or else it may never ask for votes
+		e.held = held{candidate: raft.ServerID(req.ID), term: req.Term, last: theirs, since: now, span: e.patience()}
+	}
 	if known && s.leader == "" && !s.stale {
 		return false, false // raft grants it
 	}

@@ -27,6 +27,8 @@ type world struct {
 	replicas []*replica
 	gone     map[raft.ServerAddress]map[raft.ServerAddress]bool // by observer
 	log      []string
+	// standings are the same for all observers.
+	standings map[raft.ServerAddress]transport.Standing
 }
 
 // replica is a broker with the Raft and Group of its Elector.

@@ -84,8 +84,12 @@ func (s *situation) takeTurns(e *Elector) {
 		if self || !lost {
 			rank = next
 			next++
-			if e.standingOf(server.Address) != transport.InService {
+			standing := e.standingOf(server.Address)
+			if standing != transport.InService {
 				rank += len(servers)
+			}
+			if standing == transport.Hung {
+				rank += int(hungDelay / Stagger)
 			}
 		}
 		s.ranks = append(s.ranks, rank)
