@@ -1,11 +1,15 @@
 package batching
 
 import (
+	"cmp"
+	"os"
 	"runtime"
 	"sync"
 	"time"
 
 	"github.com/prometheus/procfs"
+
+	"github.com/flotilla-log/flotilla/broker/internal/base/cgroup"
 )
 
 const (
@@ -21,6 +25,9 @@ type CPU struct {
 	mu   sync.Mutex
 	last cpuSample
 	load float64
+	// limit reads the CPU limit of the cgroup, and procs is what the process could use at the last sample.
+	limit func() float64
+	procs float64
 }
 
 // cpuSample has counters in seconds.
@@ -40,20 +47,35 @@ func (c *CPU) Load() float64 {
 	}
 	next, _ := readCPU(procfs.DefaultMountPoint) // an empty sample gives the load 0
 	next.at = now
-	c.load = next.loadSince(c.last, runtime.GOMAXPROCS(0))
-	c.last = next
+	c.add(next)
 	return c.load
 }
 
-// loadSince takes the larger of two shares. Other processes can fill the machine, and this one can fill GOMAXPROCS,
-// which follows a container's CPU limit.
-func (s cpuSample) loadSince(before cpuSample, procs int) float64 {
+// add takes the next sample. GOMAXPROCS follows a container's CPU limit, but Go rounds it up, and to at least 2.
+func (c *CPU) add(next cpuSample) {
+	if c.limit == nil {
+		c.limit = cgroup.CPULimit(os.DirFS("/"))
+	}
+	c.procs = min(float64(runtime.GOMAXPROCS(0)), c.limit())
+	c.load = next.loadSince(c.last, c.procs)
+	c.last = next
+}
+
+// Processors returns how many CPUs the process could use at the last call of Load. Before that, it is GOMAXPROCS.
+func (c *CPU) Processors() float64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return cmp.Or(c.procs, float64(runtime.GOMAXPROCS(0)))
+}
+
+// loadSince takes the larger of two shares. Other processes can fill the machine, and this one can fill its limit.
+func (s cpuSample) loadSince(before cpuSample, procs float64) float64 {
 	elapsed := s.at.Sub(before.at)
 	if elapsed > sampleAgeMax || before.all == 0 || s.all <= before.all {
 		return 0
 	}
 	machine := (s.busy - before.busy) / (s.all - before.all)
-	process := (s.own - before.own) / elapsed.Seconds() / float64(procs)
+	process := (s.own - before.own) / elapsed.Seconds() / procs
 	return min(max(machine, process), 1)
 }
 

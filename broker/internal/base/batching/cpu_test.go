@@ -25,6 +25,17 @@ func TestLoad(t *testing.T) {
 	}
 }
 
+func TestSaturatedContainerHasFullLoad(t *testing.T) {
+	for _, limit := range []float64{0.5, 1} {
+		c, now := CPU{limit: func() float64 { return limit }}, time.Now()
+		c.add(cpuSample{now, 10, 100, 200})
+		c.add(cpuSample{now.Add(time.Second), 10 + limit, 100 + limit, 216})
+		if c.load != 1 || c.Processors() != limit {
+			t.Errorf("with a limit of %v: the load is %v of %v CPUs", limit, c.load, c.Processors())
+		}
+	}
+}
+
 func TestReadCPU(t *testing.T) {
 	if _, err := readCPU(t.TempDir()); err == nil {
 		t.Error("an empty directory has counters")

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"math"
-	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -71,7 +70,7 @@ func (l *Limiter) ShareProcessors(ctx context.Context) {
 			keys = append(keys, t.Key)
 		}
 		l.processor.setTenants(keys)
-		l.processor.adjust(cpu.Load, runtime.GOMAXPROCS(0))
+		l.processor.adjust(cpu.Load, cpu.Processors())
 	}
 }
 
@@ -111,7 +110,7 @@ func (p *processor) setTenants(keys []tenancy.Key) {
 }
 
 // adjust ends an interval. It asks for the load only while a tenant is active.
-func (p *processor) adjust(load func() float64, procs int) {
+func (p *processor) adjust(load func() float64, procs float64) {
 	now := time.Now()
 	elapsed := now.Sub(p.adjusted)
 	if elapsed < adjustEvery/2 { // the previous tick was late
@@ -128,7 +127,7 @@ func (p *processor) adjust(load func() float64, procs int) {
 		}
 	}
 	if !math.IsInf(smallest, 1) {
-		p.follow(load(), largest, max(2*smallest, quotaMin*float64(procs)))
+		p.follow(load(), largest, max(2*smallest, quotaMin*procs))
 	}
 	if smallest >= largest { // no other tenant than the largest is active
 		p.quota, p.measuring = 0, 0

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker"
-	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cgroup"
 )
 
 // socketsShare is the part of the memory limit that is set aside for the kernel's socket buffers.
@@ -25,7 +24,7 @@ func (m *memoryLimit) meter(brokers int64) func() broker.MemoryMeasurement {
 	if m.bytes == 0 {
 		return nil
 	}
-	meter := &memoryMeter{limit: int64(m.bytes), brokers: brokers, readSockets: cgroup.Sockets(os.DirFS("/"), int64(m.bytes))}
+	meter := &memoryMeter{limit: int64(m.bytes), brokers: brokers, readSockets: broker.CgroupSockets(os.DirFS("/"), int64(m.bytes))}
 	return meter.measure
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/flotilla-log/flotilla/broker"
-	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cgroup"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
@@ -54,7 +53,7 @@ func (m *memoryLimit) Set(s string) error {
 // detect reads the cgroup's limit unless the flag states one.
 func (m *memoryLimit) detect() {
 	if !m.stated {
-		limit, err := cgroup.MemoryLimit(os.DirFS("/"))
+		limit, err := broker.CgroupMemoryLimit(os.DirFS("/"))
 		m.bytes, m.err = cli.ByteSize(limit), err
 	}
 }

@@ -1,4 +1,4 @@
-// Package cgroup finds the memory limit of this process in Linux control groups, versions 1 and 2.
+// Package cgroup finds the memory and CPU limits of this process in Linux control groups, versions 1 and 2.
 package cgroup
 
 import (
@@ -28,28 +28,46 @@ func MemoryLimit(root fs.FS) (int64, error) {
 
 func find(root fs.FS) *search {
 	s := &search{root: root, lowest: unlimited}
-	group, v1 := memoryGroup(s.read("/proc/self/cgroup"))
+	for i, dir := range s.directories("memory") {
+		for _, name := range []string{"memory.max", "memory.high", "memory.limit_in_bytes"} {
+			file := path.Join(dir, name)
+			s.lower(file, s.read(file))
+		}
+		// Version 1 also reports the limits of ancestors that the mount hides.
+		file := path.Join(dir, "memory.stat")
+		_, inherited, _ := strings.Cut(s.read(file), "hierarchical_memory_limit ")
+		s.lower(file, inherited)
+		if i == 0 {
+			s.statistics = file
+		}
+	}
+	return s
+}
+
+// directories returns those of the process's cgroup for a controller, and then those of its ancestors.
+func (s *search) directories(controller string) (dirs []string) {
+	group, v1 := groupOf(s.read("/proc/self/cgroup"), controller)
 	for line := range strings.Lines(s.read("/proc/self/mountinfo")) {
 		before, after, _ := strings.Cut(line, " - ")
 		mount, kind := strings.Fields(before), strings.Fields(after)
 		if len(mount) < 5 || len(kind) < 3 {
 			continue
 		}
-		if v1 && kind[0] == "cgroup" && hasMemory(kind[2]) || !v1 && kind[0] == "cgroup2" {
-			s.walk(unescape.Replace(mount[3]), unescape.Replace(mount[4]), group)
+		if v1 && kind[0] == "cgroup" && has(kind[2], controller) || !v1 && kind[0] == "cgroup2" {
+			dirs = append(dirs, walk(unescape.Replace(mount[3]), unescape.Replace(mount[4]), group)...)
 		}
 	}
-	return s
+	return dirs
 }
 
-func hasMemory(list string) bool { return slices.Contains(strings.Split(list, ","), "memory") }
+func has(list, controller string) bool { return slices.Contains(strings.Split(list, ","), controller) }
 
-// memoryGroup parses /proc/self/cgroup. A controller that version 1 has is not available in version 2.
-func memoryGroup(text string) (group string, v1 bool) {
+// groupOf parses /proc/self/cgroup. A controller that version 1 has is not available in version 2.
+func groupOf(text, controller string) (group string, v1 bool) {
 	for line := range strings.SplitSeq(text, "\n") {
 		switch f := strings.SplitN(line, ":", 3); {
 		case len(f) < 3:
-		case hasMemory(f[1]):
+		case has(f[1], controller):
 			return f[2], true
 		case f[0] == "0":
 			group = f[2]
@@ -66,29 +84,21 @@ type search struct {
 	statistics string
 }
 
-// walk visits group and its ancestors in a mount that shows the cgroup top at mountPoint.
-func (s *search) walk(top, mountPoint, group string) {
+// walk returns the directories of group and its ancestors in a mount that shows the cgroup top at mountPoint.
+func walk(top, mountPoint, group string) (dirs []string) {
 	below, ok := strings.CutPrefix(group+"/", strings.TrimSuffix(top, "/")+"/")
 	if !ok || strings.HasPrefix(below, "../") {
-		return
+		return nil
 	}
-	s.statistics = path.Join(mountPoint, below, "memory.stat")
-	for dir := path.Clean("/" + below); ; dir = path.Dir(dir) {
-		for _, name := range []string{"memory.max", "memory.high", "memory.limit_in_bytes"} {
-			file := path.Join(mountPoint, dir, name)
-			s.lower(file, s.read(file))
-		}
-		// Version 1 also reports the limits of ancestors that the mount hides.
-		file := path.Join(mountPoint, dir, "memory.stat")
-		_, inherited, _ := strings.Cut(s.read(file), "hierarchical_memory_limit ")
-		if s.lower(file, inherited); dir == "/" {
-			return
-		}
+	for dir := path.Clean("/" + below); dir != "/"; dir = path.Dir(dir) {
+		dirs = append(dirs, path.Join(mountPoint, dir))
 	}
+	return append(dirs, mountPoint)
 }
 
 func (s *search) lower(file, text string) {
-	if text, _, _ = strings.Cut(text, "\n"); text == "" || text == "max" {
+	text, _, _ = strings.Cut(text, "\n")
+	if text == "" || text == "max" {
 		return
 	}
 	if n, err := strconv.ParseUint(text, 10, 64); err != nil {
