@@ -103,7 +103,7 @@ func (n *Node) TransferLeadership(ctx context.Context) error {
 	if !n.IsLeader() || len(n.voters()) < 2 {
 		return nil
 	}
-	transfer, err := n.beginTransfer()
+	transfer, err := n.awaitTransfer(ctx)
 	if err == nil {
 		err = waitFuture(ctx, transfer)
 	}
@@ -115,15 +115,32 @@ func (n *Node) TransferLeadership(ctx context.Context) error {
 
 var errNoSuccessor = errors.New("no other voter has all entries")
 
-// beginTransfer prefers the most advanced voter that is reachable and in service. Raft would choose by the log alone,
-// and refuses proposals while it waits for its choice.
-//
-// A transfer that has timed out can leave a request with raft's goroutine for that follower. A second transfer then
-// blocks behind it, and raft refuses proposals even in later terms. Raft makes no such request for a follower that has
-// all entries, so a further transfer in a term goes only to one of those.
-func (n *Node) beginTransfer() (raft.Future, error) {
-	var best raft.Server
-	var bestMatch uint64
+// A transfer waits up to successorWait for a voter that has all entries, and checks every successorPoll.
+const (
+	successorWait = time.Second
+	successorPoll = 2 * time.Millisecond
+)
+
+// awaitTransfer repeats beginTransfer while a successor catches up. Entries are usually under way, because the
+// partitions of this broker have just reported their new leaders.
+func (n *Node) awaitTransfer(ctx context.Context) (raft.Future, error) {
+	ctx, cancel := context.WithTimeout(ctx, successorWait)
+	defer cancel()
+	for {
+		transfer, err := n.beginTransfer()
+		if best, _ := n.successor(); err == nil || best.ID == "" || !n.IsLeader() {
+			return transfer, err
+		}
+		select {
+		case <-time.After(successorPoll):
+		case <-ctx.Done():
+			return nil, err
+		}
+	}
+}
+
+// successor returns the most advanced voter that is reachable and in service. Its ID is empty if there is none.
+func (n *Node) successor() (best raft.Server, bestMatch uint64) {
 	for _, s := range n.configuration().Servers {
 		f, answered := n.group.Follower(s.ID, n.raft.CurrentTerm())
 		fit := answered && !n.group.Gone(s.Address) && n.group.Standing(s.Address) == transport.InService
@@ -131,6 +148,17 @@ func (n *Node) beginTransfer() (raft.Future, error) {
 			best, bestMatch = s, f.Match
 		}
 	}
+	return best, bestMatch
+}
+
+// beginTransfer prefers the most advanced voter that is reachable and in service. Raft would choose by the log alone,
+// and refuses proposals while it waits for its choice.
+//
+// A transfer that has timed out can leave a request with raft's goroutine for that follower. A second transfer then
+// blocks behind it, and raft refuses proposals even in later terms. Raft makes no such request for a follower that has
+// all entries, so a further transfer in a term goes only to one of those.
+func (n *Node) beginTransfer() (raft.Future, error) {
+	best, bestMatch := n.successor()
 	term := n.raft.CurrentTerm()
 	previous := n.transferTerm.Swap(term)
 	if previous == term && bestMatch < n.raft.LastIndex() {
