@@ -239,6 +239,8 @@ type Broker struct {
 
 	healthAddr   atomic.Value           // a string, once the health listener is open
 	catchUpDelay atomic.Pointer[string] // nil before the first check; empty once the replicas have caught up
+	// stopPlanned says that AwaitSafeStop has been called.
+	stopPlanned atomic.Bool
 }
 
 var _ api.Broker = (*Broker)(nil)

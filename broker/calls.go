@@ -16,8 +16,8 @@ import (
 
 // What brokers ask one another.
 var (
-	methodStopping = calls.Method[struct{}, bool]{Number: peercall.BrokerStopping, Request: calls.Nothing,
-		Response: calls.Bool}
+	methodStopping = calls.Method[struct{}, stopState]{Number: peercall.BrokerStopping, Request: calls.Nothing,
+		Response: stopStateFields}
 	// methodClock asks what a machine's own clock says, in Unix ms.
 	methodClock = calls.Method[struct{}, int64]{Number: peercall.BrokerClock, Request: calls.Nothing,
 		Response: calls.Int[int64]}
@@ -37,7 +37,7 @@ func (b *Broker) handleCalls() {
 		return b.route.FindLeader(tp)
 	})
 	methodHears.Handle(b.calls, func(_ context.Context, id api.BrokerID) (bool, error) { return b.hears(id), nil })
-	methodStopping.Handle(b.transport, func(context.Context, struct{}) (bool, error) { return b.stopping.Load(), nil })
+	methodStopping.Handle(b.transport, b.onStopState)
 	methodClock.Handle(b.transport, func(context.Context, struct{}) (int64, error) {
 		return b.cfg.Seams.Clock().UnixMilli(), nil
 	})

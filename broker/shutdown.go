@@ -13,6 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queue"
+	"github.com/flotilla-log/flotilla/broker/replicas"
 )
 
 const (
@@ -95,12 +96,7 @@ func (b *Broker) expectNoWorkers(ctx context.Context) {
 // transferGap spreads the transfers of a graceful stop over at most a third of the time left. Elections that run
 // together each take longer, and a client's request waits for the slowest of its partitions.
 func (b *Broker) transferGap(ctx context.Context) time.Duration {
-	led := 0
-	for _, h := range b.replicas.All() {
-		if h.Leads() {
-			led++
-		}
-	}
+	led := len(b.leaders())
 	left := b.cfg.Timing.HandOver
 	if deadline, ok := ctx.Deadline(); ok {
 		left = min(left, time.Until(deadline))
@@ -116,11 +112,37 @@ func (b *Broker) transferGap(ctx context.Context) time.Duration {
 // just have begun to give this one a leadership that it prefers. What cannot be given away within Timing.HandOver is
 // left to an election. Each transfer begins when the one before it has ended, or has taken gap.
 func (b *Broker) handOver(ctx context.Context, gap time.Duration) {
+	b.handOverTo(ctx, gap, b.leaders, b.stays)
+}
+
+// leaders returns the replicas that lead.
+func (b *Broker) leaders() (leaders []*replicas.Replica) {
+	for _, h := range b.replicas.All() {
+		if h.Leads() {
+			leaders = append(leaders, h)
+		}
+	}
+	return leaders
+}
+
+// successorCheck asks another broker whether it can take leaderships.
+type successorCheck func(context.Context, raft.ServerAddress) bool
+
+// stays reports whether another broker answers, and has not begun to stop.
+func (b *Broker) stays(ctx context.Context, peer raft.ServerAddress) bool {
+	state, err := methodStopping.Call(ctx, b.transport, peer, struct{}{})
+	return err == nil && !state.Stopping
+}
+
+// handOverTo is handOver for some leaders, and for the successors that pass a check.
+func (b *Broker) handOverTo(
+	ctx context.Context, gap time.Duration, leaders func() []*replicas.Replica, fit successorCheck,
+) {
 	ctx, cancel := context.WithTimeout(ctx, b.cfg.Timing.HandOver)
 	defer cancel()
 	for ctx.Err() == nil {
 		routes := b.route.Wait()
-		if b.handOverOnce(ctx, gap) == 0 {
+		if b.handOverOnce(ctx, gap, leaders(), fit) == 0 {
 			break
 		}
 		again := time.NewTimer(50 * time.Millisecond)
@@ -142,13 +164,18 @@ func (b *Broker) handOver(ctx context.Context, gap time.Duration) {
 
 // handOverOnce tries some leaderships once and says how many. Those that nobody can take do not count: of
 // partitions with a single replica, and where all others stop as well.
-func (b *Broker) handOverOnce(ctx context.Context, gap time.Duration) int {
-	stopping := b.othersStopping(ctx)
+func (b *Broker) handOverOnce(
+	ctx context.Context, gap time.Duration, leaders []*replicas.Replica, fit successorCheck,
+) int {
+	if len(leaders) == 0 {
+		return 0
+	}
+	stopping := b.othersStopping(ctx, fit)
 	asked := time.Now()
 	var g errgroup.Group
 	g.SetLimit(transfersAtOnce)
 	n := 0
-	for _, h := range b.replicas.All() {
+	for _, h := range leaders {
 		if n == transfersPerRound {
 			break
 		}
@@ -156,7 +183,7 @@ func (b *Broker) handOverOnce(ctx context.Context, gap time.Duration) int {
 			continue
 		}
 		if gap > 0 && time.Since(asked) > 2*transferGapMax { // gaps make a round long
-			stopping = b.othersStopping(ctx)
+			stopping = b.othersStopping(ctx, fit)
 			asked = time.Now()
 		}
 		to, ok := h.Successor(stopping)
@@ -181,9 +208,9 @@ func (b *Broker) handOverOnce(ctx context.Context, gap time.Duration) int {
 }
 
 // othersStopping finds out which brokers cannot take leaderships over, since they are about to stop as well, have left,
-// or do not answer. When a whole cluster is stopped, its leaderships would otherwise be handed around until the time is
-// up.
-func (b *Broker) othersStopping(ctx context.Context) map[raft.ServerAddress]bool {
+// or fail the check. When a whole cluster is stopped, its leaderships would otherwise be handed around until the time
+// is up.
+func (b *Broker) othersStopping(ctx context.Context, fit successorCheck) map[raft.ServerAddress]bool {
 	ctx, cancel := context.WithTimeout(ctx, b.cfg.Timing.CallTimeout)
 	defer cancel()
 	var mu sync.Mutex
@@ -194,11 +221,8 @@ func (b *Broker) othersStopping(ctx context.Context) map[raft.ServerAddress]bool
 			continue
 		}
 		g.Go(func() error {
-			addr, stops := metadata.ServerAddress(id), true
-			if b.mayTakeOver(id) {
-				answer, err := methodStopping.Call(ctx, b.transport, addr, struct{}{})
-				stops = err != nil || answer
-			}
+			addr := metadata.ServerAddress(id)
+			stops := !b.mayTakeOver(id) || !fit(ctx, addr)
 			mu.Lock()
 			defer mu.Unlock()
 			out[addr] = stops
