@@ -117,7 +117,7 @@ func (b *Broker) applyHealth(v health.View) {
 	standings := map[raft.ServerAddress]transport.Standing{}
 	for id, r := range v {
 		if r.Aside {
-			standings[metadata.ServerAddress(id)] = r.Standing()
+			standings[metadata.ServerAddress(id)] = b.standingOf(r)
 		}
 	}
 	b.transport.SetStandings(standings)
@@ -139,12 +139,10 @@ func (b *Broker) awaitHealth() bool {
 // handOverWhileAside transfers leaderships. A transfer needs the disk, so the followers take those of a hanging one.
 func (b *Broker) handOverWhileAside() {
 	leads := func() bool { return slices.ContainsFunc(b.replicas.All(), (*replicas.Replica).Leads) }
+	handOver := b.newAsideHandOver()
 	for b.awaitHealth() {
 		own := b.healthView().Of(b.cfg.ID)
-		if own.Aside && !own.DiskHangs() && (leads() || b.node.IsLeader()) {
-			b.handOver(b.ctx, 0)
-			b.handOverByDetour()
-		}
+		handOver.run(own)
 		b.health.handedOver.Store(own.Aside && !leads())
 	}
 }
