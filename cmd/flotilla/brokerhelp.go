@@ -21,7 +21,7 @@ var flagSubjects = []struct{ title, patterns string }{
 	{"Memory and sizes", "memory-limit *-bytes no-adaptive-batching"},
 	{"Disk and compaction", "disk-* scrub-* compact-*"},
 	{"Replication and failover", "no-follower-reads replace-after auto-balance-leaders rebuild-* catch-up-* " +
-		"compare-every *heartbeat append-timeout preferred-after hand-over fast-gossip shutdown-timeout"},
+		"compare-every *heartbeat append-timeout preferred-after hand-over fast-gossip shutdown-*"},
 	{"Object store and backups", "object-store* no-versioning-warning backup-* restore-from"},
 	{"Iceberg tables", "iceberg-*"},
 }

@@ -47,7 +47,7 @@ func TestChartCommands(t *testing.T) {
 		flags               map[string]string
 	}{
 		{"defaults", "3", "flotilla-2", nil, map[string]string{"id": "2", "rack": "007", "bootstrap-expect": "3",
-			"insecure": "false", "health-addr": ":7075", "sqs-addr": "",
+			"insecure": "false", "health-addr": ":7075", "sqs-addr": "", "shutdown-quorum-wait": "10m0s",
 			"advertise-host": "flotilla-2.flotilla-headless.prod.svc.cluster.local"}},
 		{"insecure", "1", "flotilla-0", []string{"tls.enabled=false,rack.source=none,spread.nodes=none,spread.zones=none"},
 			map[string]string{"id": "0", "rack": "", "bootstrap-expect": "1", "tls-dir": ""}},
@@ -149,6 +149,7 @@ func TestChartDefaults(t *testing.T) {
 	})
 	brokers, hook := chart.at(chartBrokers+" spec template"), chart.at(chartHook+" spec template")
 	brokers.at("spec").expect(t, map[string]string{
+		"terminationGracePeriodSeconds":            "630",
 		"containers 0 livenessProbe httpGet path":  "/livez",
 		"containers 0 readinessProbe httpGet path": "/readyz",
 		"topologySpreadConstraints 0 topologyKey":  "topology.kubernetes.io/zone",

@@ -73,6 +73,7 @@ type brokerOptions struct {
 	changed         func(flag string) bool
 	log             logOptions
 	shutdownTimeout time.Duration
+	quorumWait      time.Duration
 	Insecure        bool
 	superUsers      []string
 	bootstrapAdmin  string
@@ -204,6 +205,8 @@ func (o *brokerOptions) Register(fs *pflag.FlagSet) {
 	o.registerLimits(fs)
 	o.log.register(fs)
 	fs.DurationVar(&o.shutdownTimeout, "shutdown-timeout", 20*time.Second, "timeout for graceful shutdown")
+	fs.DurationVar(&o.quorumWait, "shutdown-quorum-wait", 0,
+		"how long to keep serving before a graceful shutdown that would cost a quorum; 0: do not wait")
 }
 
 func (o *brokerOptions) registerPolicies(fs *pflag.FlagSet) {
@@ -401,7 +404,9 @@ func runBroker(ctx context.Context, a *cli.App, o *brokerOptions) error {
 	if err := b.Start(ctx); err != nil {
 		return err
 	}
-	pacing, stop := context.WithCancel(ctx)
+	serving, release := untilSafeStop(ctx, b, o.quorumWait)
+	defer release()
+	pacing, stop := context.WithCancel(serving)
 	var wg sync.WaitGroup
 	wg.Go(func() { collectLess(pacing) })
 	defer wg.Wait()
@@ -409,5 +414,5 @@ func runBroker(ctx context.Context, a *cli.App, o *brokerOptions) error {
 	if o.bootstrapAdmin == "-" {
 		a.NewPassword = cfg.BootstrapPassword
 	}
-	return serve(ctx, a, []*broker.Broker{b}, o.shutdownTimeout)
+	return serve(serving, a, []*broker.Broker{b}, o.shutdownTimeout)
 }

@@ -208,7 +208,10 @@ podSecurityContext:
   seccompProfile:
     type: RuntimeDefault
 
-# Keep this above the broker's shutdown-timeout (20s).
+# A deleted pod keeps serving for up to this long while its stop would cost a quorum. 0 turns that off, and is
+# needed for an image without the flag shutdown-quorum-wait.
+quorumWaitSeconds: 600
+# Keep this above the broker's shutdown-timeout (20s). The chart adds quorumWaitSeconds to it.
 terminationGracePeriodSeconds: 30
 minReadySeconds: 5
 clusterDomain: cluster.local

@@ -15,7 +15,8 @@ metadata:
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-headless
-  # No broker becomes ready without a quorum, so pods must start together. Updates still go one pod at a time.
+  # No broker becomes ready without a quorum, so pods must start together. An update may then delete a pod while
+  # another is unready, which is why a broker waits for quorumWaitSeconds.
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
@@ -37,7 +38,7 @@ spec:
     spec:
       {{- include "flotilla.pod" . | nindent 6 }}
       serviceAccountName: {{ $name }}
-      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      terminationGracePeriodSeconds: {{ add .Values.terminationGracePeriodSeconds .Values.quorumWaitSeconds }}
       {{- if or .Values.nodeAffinity (ne .Values.spread.nodes "none") }}
       affinity:
         {{- with .Values.nodeAffinity }}
@@ -94,6 +95,9 @@ spec:
             - --config={{ ternary "/run/flotilla/broker.json" "/etc/flotilla/config/$(POD_NAME).json" $readsNode }}
             - --data-dir=/var/lib/flotilla/data
             - --advertise-host={{ $host }}
+            {{- with .Values.quorumWaitSeconds }}
+            - --shutdown-quorum-wait={{ int . }}s
+            {{- end }}
             {{- range $listener, $port := $ports }}
             - --{{ $listener }}-addr=:{{ $port }}
             {{- end }}
