@@ -91,7 +91,9 @@ func (t *Transport) serve(nc net.Conn) {
 		t.serveSnapshot(nc, br, h.from)
 		return
 	}
-	t.serveConn(newConn(t, nc, br, h.from, h.purpose, false))
+	c := newConn(t, nc, br, h.from, h.purpose, false)
+	c.enableProbes(min(h.max, maxVersion))
+	t.serveConn(c)
 }
 
 // tellRefused logs why a connection was refused. It is an everyday thing that one ends before it says anything, as a

@@ -59,6 +59,7 @@ type conn struct {
 	lastRead  atomic.Int64  // when bytes last arrived, in the transport's clock
 	lastWrite atomic.Int64  // when a write of frames last began
 	silent    atomic.Bool   // counted as evidence; see evidence.go
+	progress  progress
 
 	mu      sync.Mutex
 	err     error // set before done closes
@@ -308,7 +309,7 @@ func (c *conn) readLoop() {
 	limit := c.frameLimit()
 	var head [headerSize]byte
 	for c.frameBuffered() || c.beforeRead() {
-		h, payload, err := readFrameWith(c.br, &head, limit, c.t.cfg.Buffers)
+		h, payload, err := readFrameWith(progressReader{c}, &head, limit, c.t.cfg.Buffers)
 		if err == nil {
 			c.arrived()
 			c.t.stats.FramesReceived.Add(1)
@@ -349,6 +350,10 @@ func (c *conn) frameLimit() int {
 
 // dispatch handles one frame. An error means that the peer broke the protocol.
 func (c *conn) dispatch(h header, payload []byte) error {
+	if h.kind == kindProbe && c.progress.enabled {
+		c.dispatchProbe()
+		return nil
+	}
 	if c.dialled {
 		return c.dispatchReply(h, payload)
 	}

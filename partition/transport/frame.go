@@ -69,6 +69,8 @@ const (
 	kindSnapshotReply    kind = 17
 	kindClaims           kind = 18
 	kindClaimsReply      kind = 19
+	kindProbe            kind = 20
+	kindReceipt          kind = 21 // has request ID 0, so the dialler only notes its arrival
 )
 
 // errMalformed marks bytes that no correct peer sends. The connection they came on is closed.

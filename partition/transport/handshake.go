@@ -20,7 +20,7 @@ import (
 const (
 	magic         = "FLOTILLA"
 	minVersion    = 1
-	maxVersion    = migratedVersion
+	maxVersion    = probingVersion
 	maxGreeting   = 8 << 10
 	statusOK      = 0
 	statusRefused = 1

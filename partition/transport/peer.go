@@ -77,6 +77,7 @@ type line struct {
 	backoff   time.Duration
 	notBefore time.Duration
 	lastErr   error
+	setbacks
 }
 
 func (t *Transport) peer(addr raft.ServerAddress) *peer {
@@ -151,6 +152,7 @@ func (p *peer) dial(l *line, purpose purpose) {
 		err = p.accept(l, c)
 	}
 	l.stale = false
+	p.noteDial(purpose, err)
 	if err != nil {
 		l.failed(p.t.now(), err)
 		p.mu.Unlock()
@@ -235,6 +237,7 @@ func (t *Transport) dial(addr raft.ServerAddress, purpose purpose) (*conn, error
 	_ = nc.SetDeadline(time.Time{})
 	c := newConn(t, nc, br, addr, purpose, true)
 	c.cluster = t.agreedOn(w)
+	c.enableProbes(w.version)
 	if purpose.data() {
 		c.joinLanes(w.lanes)
 	}

@@ -53,3 +53,16 @@ func (t *Transport) RoundTrip(broker raft.ServerAddress) time.Duration {
 
 // near says that the network to the peer is not known to be slow.
 func (r *roundTrips) near() bool { return r.slow.Load() < roundTripsNeeded }
+
+// lag returns the last round trip on a connection, or the age of its oldest unanswered round if that is longer.
+func (o *claimsOut) lag(c *conn, now time.Duration) time.Duration {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	switch {
+	case o.conn != c:
+		return 0
+	case len(o.sent) > 0:
+		return max(o.recent[0], now-o.sent[0].left)
+	}
+	return o.recent[0]
+}

@@ -86,7 +86,7 @@ type Config struct {
 	CatchUpBytesPerSecond int64
 
 	HeartbeatWindow time.Duration // heartbeats and their replies gather for this long: 40 ms
-	ControlTimeout  time.Duration // votes, heartbeats, TimeoutNow: 2 s
+	ControlTimeout  time.Duration // votes, heartbeats, TimeoutNow; twice this for progress (progress.go): 2 s
 	AppendTimeout   time.Duration // AppendEntries, until the follower's fsynced answer, besides the transit: 10 s
 	LeaderLag       time.Duration // commits go on for this long while an entry waits for the leader's disk: 1 s
 	SnapshotTimeout time.Duration // longest pause within a snapshot, and for restoring it: 30 s
@@ -365,6 +365,7 @@ func (t *Transport) sweepLoop() {
 		case <-tick.C:
 			t.sweep()
 			t.listen(t.now())
+			t.checkProgress(t.swept)
 			t.adaptCatchUp(t.now())
 		case <-t.ctx.Done():
 			return

@@ -12,7 +12,8 @@ import (
 //
 // A firewall can forget one connection while the heartbeats pass on another. Small writes still fit into the socket's
 // buffer, and TCP sends no keep-alive while it retransmits, which it does for about 15 minutes. Unlike a timeout for
-// replies, this limit spares a slow handler and a slow link.
+// replies, this limit spares a slow handler and a slow link. It is for idle connections and for peers of older
+// releases, which have no probes (progress.go).
 func limitUnacknowledged(nc net.Conn, limit time.Duration) {
 	tc, ok := nc.(*net.TCPConn)
 	if !ok {

@@ -29,7 +29,7 @@ func dropPackets(t *testing.T, nc net.Conn) {
 func TestForgottenConnectionIsDialledAgain(t *testing.T) {
 	const limit, quick, slow = time.Second, 1, 2
 	f, ctx := newFleet(t), testContext(t)
-	a := f.start("1", func(c *Config) { c.Dial, c.WriteTimeout = nil, limit })
+	a := f.start("1", func(c *Config) { c.Dial, c.WriteTimeout, c.ControlTimeout = nil, limit, unwaited }) // no probes
 	b := f.start("2")
 	b.Handle(quick, func(context.Context, raft.ServerAddress, []byte) ([]byte, error) { return nil, nil })
 	b.Handle(slow, func(context.Context, raft.ServerAddress, []byte) ([]byte, error) {
