@@ -27,44 +27,70 @@ type Peer struct {
 	Voter, Left bool
 }
 
+func (p Peer) reachable() bool { return p.Outbound && p.Inbound && !p.Stalled }
+
 // outage is the time since a peer was last reachable.
 type outage struct {
-	reporting  time.Duration // for how long its reports have arrived without a break
+	reporting  time.Duration // for how long it has been known to run, without a break
 	fellSilent bool
 	silence    presence.Silence
 }
 
-// contacts follows the outages of peers from step to step.
-type contacts map[api.BrokerID]*outage
+type contact struct {
+	outage
+	history linkHistory
+}
 
-// observe fills in what o says about connections, and returns the outages that go on. voters is the size of the
+// contacts follows the links to peers from step to step.
+type contacts map[api.BrokerID]*contact
+
+// observe fills in what o says about connections, and returns the contacts of these peers. voters is the size of the
 // metadata group.
 func (before contacts) observe(o *observation, peers []Peer, voters int, reach presence.Func) contacts {
 	after := contacts{}
 	var missing []Peer // unreachable, and perhaps running
 	for _, p := range peers {
 		o.roundTrips = append(o.roundTrips, p.RoundTrip)
-		if p.Outbound && p.Inbound {
-			continue
-		}
 		out := before[p.ID]
 		if out == nil {
-			out = &outage{}
+			out = &contact{}
 		}
 		after[p.ID] = out
+		out.history.add(p)
+		if p.reachable() {
+			out.outage = outage{}
+			continue
+		}
 		o.unreachable = append(o.unreachable, p.ID)
-		out.reporting = lasted(out.reporting, o.others[p.ID] != nil)
+		out.reporting = lasted(out.reporting, o.others[p.ID] != nil || p.Stalled)
 		if out.reporting > linkFailsAfter {
 			o.failedLinks = append(o.failedLinks, Link{p.ID, out.reporting})
 		}
 		// A process that ends closes its connections before its port refuses new ones. A firewall leaves them open.
 		out.fellSilent = out.fellSilent || p.Silent
-		if stopped := p.Left || p.Refused && !out.fellSilent; !stopped {
+		switch stopped := p.Left || p.Refused && !out.fellSilent; {
+		case stopped:
+			out.history = linkHistory{}
+		case !p.Stalled || !p.Inbound:
 			missing = append(missing, p)
 		}
 	}
+	after.summarise(o, peers)
 	o.cutOff = after.cutOff(missing, o.brokers, voters, reach)
 	return after
+}
+
+// summarise fills in what o says about the recent past of the links.
+func (c contacts) summarise(o *observation, peers []Peer) {
+	for _, p := range peers {
+		h := &c[p.ID].history
+		if h.troubled != 0 {
+			o.troubles = append(o.troubles, Link{p.ID, h.troubled.total()})
+		}
+		if h.poor > 0 {
+			o.poorLinks = append(o.poorLinks, Link{p.ID, h.poor})
+		}
+	}
 }
 
 // cutOff reports whether the missing brokers have been missing for long enough, and could go on without this one.

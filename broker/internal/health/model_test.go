@@ -1,6 +1,7 @@
 package health
 
 import (
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -19,6 +20,8 @@ type model struct {
 	cut     map[[2]int]bool
 	off     bool // the automation
 	relays  bool
+	// alter changes what a broker sees of a peer. With it, brokers exchange reports only when a Monitor would.
+	alter func(id int, p *Peer)
 }
 
 type modelBroker struct {
@@ -26,6 +29,7 @@ type modelBroker struct {
 	contacts contacts
 	table    table
 	own      Report
+	monitor  Monitor // only chooses the recipients
 
 	latency, stalled, stuckRead           time.Duration
 	hangs, crashed, frozen, manual, leads bool
@@ -58,11 +62,36 @@ func (m *model) step() {
 			messages[id] = b.table.message(&b.own, m.now)
 		}
 	}
+	if m.alter != nil {
+		m.exchange(messages)
+		return
+	}
 	for from := range m.brokers {
 		for to, b := range m.brokers {
 			if m.connected(from, to) {
 				b.table.add(messages[from], api.BrokerID(to), m.now)
 			}
+		}
+	}
+}
+
+func (m *model) exchange(messages [][]Report) {
+	for from, b := range m.brokers {
+		for _, p := range b.monitor.recipients(&b.own, b.table.current(m.now)) {
+			if m.connected(from, int(p.ID)) && !p.Stalled {
+				m.brokers[p.ID].table.add(messages[from], p.ID, m.now)
+				b.table.add(messages[p.ID], api.BrokerID(from), m.now)
+			}
+		}
+	}
+}
+
+// delayAround makes a share of the answers late that one broker and its peers give each other.
+func (m *model) delayAround(sick int, share float64, rng *rand.Rand) {
+	m.alter = func(id int, p *Peer) {
+		late := rng.Float64() < share
+		if late && (id == sick || int(p.ID) == sick) {
+			p.Lag = 200 * time.Millisecond
 		}
 	}
 }
@@ -74,14 +103,19 @@ func (m *model) decide(id int, b *modelBroker) {
 			roundTrip := time.Duration(oneIf(up)) * (200*time.Microsecond + b.delay + p.delay)
 			peers = append(peers, Peer{ID: api.BrokerID(other), Voter: true, RoundTrip: roundTrip,
 				Contact: transport.Contact{Outbound: up, Inbound: up, Silent: !up && !p.crashed, Refused: p.crashed}})
+			if m.alter != nil {
+				m.alter(id, &peers[len(peers)-1])
+			}
 		}
 	}
+	b.monitor.peers = peers
 	b.stalled = lasted(b.stalled, b.hangs)
 	o := &observation{self: api.BrokerID(id), brokers: len(m.brokers), others: b.table.current(m.now),
 		disk:      disktime.Sample{Stalled: b.stalled, Latency: b.latency, InUse: true, BytesPerSecond: b.written},
 		automatic: !m.off, manual: b.manual, shortOfCPU: func() bool { return b.shortOfCPU },
 		leads: b.leads, synced: b.rule.awaitsMetadata() && !b.staleMetadata}
 	o.relays = m.relays
+	o.overdue = b.shortOfCPU
 	o.disk.StuckRead = b.stuckRead
 	b.contacts = b.contacts.observe(o, peers, len(m.brokers), func(id api.BrokerID) presence.State {
 		if m.brokers[id].frozen {

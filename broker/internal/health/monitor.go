@@ -3,6 +3,7 @@ package health
 import (
 	"context"
 	"maps"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -82,10 +83,13 @@ func (m *Monitor) Run(ctx context.Context) {
 	defer m.wg.Wait()
 	timer := time.NewTimer(step)
 	defer timer.Stop()
+	due := time.Now().Add(step)
 	for {
 		select {
 		case <-timer.C:
-			m.step(ctx)
+			runtime.Gosched() // a timer overtakes the goroutines that wait for a processor, which would hide their wait
+			m.step(ctx, time.Since(due) >= overdueBy)
+			due = time.Now().Add(step)
 			timer.Reset(step)
 		case <-m.received:
 		case <-ctx.Done():
@@ -114,11 +118,11 @@ func (m *Monitor) others() map[api.BrokerID]*Report {
 	return reports
 }
 
-func (m *Monitor) step(ctx context.Context) {
+func (m *Monitor) step(ctx context.Context, overdue bool) {
 	s := m.cfg.Situation()
 	m.peers = s.Peers
 	o := &observation{self: m.cfg.Self, brokers: len(s.Peers) + 1, others: m.others(), starting: s.Starting,
-		leads: s.Leads, automatic: s.Automatic, manual: s.Manual, shortOfCPU: m.cfg.ShortOfCPU}
+		leads: s.Leads, automatic: s.Automatic, manual: s.Manual, shortOfCPU: m.cfg.ShortOfCPU, overdue: overdue}
 	o.disk = m.cfg.Disk.Sample(step)
 	o.relays = s.Relays
 	o.synced = m.synced.Swap(false)
@@ -133,7 +137,7 @@ func (m *Monitor) step(ctx context.Context) {
 	if m.rule.awaitsMetadata() {
 		m.startUnless(&m.syncing, func() { m.synced.Store(m.cfg.Sync(ctx)) })
 	}
-	m.exchange(ctx, &own)
+	m.exchange(ctx, &own, o.others)
 }
 
 func wantProbes(own *Report, others map[api.BrokerID]*Report) bool {
@@ -157,19 +161,31 @@ func (m *Monitor) startUnless(running *atomic.Bool, f func()) {
 	})
 }
 
-// exchange does not wait for the answers, so that a frozen broker delays no report. Their timeout bounds the calls
-// under way. The next step makes up for a call that fails, and brokers of older releases lack the method.
-func (m *Monitor) exchange(ctx context.Context, own *Report) {
+// recipients returns the brokers with which this step exchanges reports. An end of a failed link may know nothing of
+// it, if only a connection of the other end has stalled. So each broker that hears of the link exchanges with that end.
+func (m *Monitor) recipients(own *Report, others View) (to []Peer) {
 	m.tellFor = max(m.tellFor-step, 0)
 	if own.hasFindings() {
 		m.tellFor = lifetime // the others also hear that a finding is over
 	}
-	if m.tellFor == 0 && !own.hasSymptoms() {
-		return
+	ends := others.linkEnds()
+	for _, p := range m.peers {
+		compares := own.hasSymptoms() && len(to) < comparedWith
+		unaware := ends[p.ID] && !others.Of(p.ID).hasFindings()
+		wanted := m.tellFor > 0 || compares || unaware
+		if p.Outbound && wanted {
+			to = append(to, p)
+		}
 	}
-	to := slices.DeleteFunc(slices.Clone(m.peers), func(p Peer) bool { return !p.Outbound })
-	if m.tellFor == 0 {
-		to = to[:min(len(to), comparedWith)]
+	return to
+}
+
+// exchange does not wait for the answers, so that a frozen broker delays no report. Their timeout bounds the calls
+// under way. The next step makes up for a call that fails, and brokers of older releases lack the method.
+func (m *Monitor) exchange(ctx context.Context, own *Report, others View) {
+	to := m.recipients(own, others)
+	if len(to) == 0 {
+		return
 	}
 	message := m.table.message(own, time.Now())
 	for _, p := range to {

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"slices"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -50,10 +51,14 @@ func (f Fault) String() string {
 // preventsService reports whether a broker with the fault would leave some requests unanswered.
 func (f Fault) preventsService() bool { return f >= FailedLink }
 
-// Link is a failed link to a running broker.
+// Link is the link to a broker, and the time for which something has been wrong with it.
 type Link struct {
 	Peer api.BrokerID
 	For  time.Duration
+}
+
+func hasLink(links []Link, peer api.BrokerID) bool {
+	return slices.ContainsFunc(links, func(l Link) bool { return l.Peer == peer })
 }
 
 // Report is what a broker says about itself. It is immutable.
@@ -76,7 +81,12 @@ type Report struct {
 	comparesLinks bool
 	// Unreachable are the brokers with which this one has no working connection in one direction or in both.
 	Unreachable []api.BrokerID
-	FailedLinks []Link
+	// FailedLinks lead to unreachable brokers that run. PoorLinks lose packets, or are too slow for their traffic.
+	FailedLinks, PoorLinks []Link
+	// Troubles has the time, within memory, for which each broker was late or unreachable.
+	Troubles []Link
+	// Busy says that the broker has lately lacked CPU, which explains late answers.
+	Busy bool
 	// Starting says that the broker has not served clients yet.
 	Starting bool
 
@@ -100,8 +110,10 @@ func (r *Report) EndsLeases() bool { return r.Unavailable && !r.KeepsLeases }
 
 // hasFindings reports whether operators and all other brokers need to know of the report.
 func (r *Report) hasFindings() bool {
-	return r.Fault != None || r.Stalled >= hungAfter || len(r.FailedLinks) > 0
+	return r.Fault != None || r.Stalled >= hungAfter || len(r.FailedLinks) > 0 || r.blamesNetwork()
 }
+
+func (r *Report) blamesNetwork() bool { return len(r.PoorLinks) > 0 && !r.Busy }
 
 // hasSymptoms reports whether the broker needs the reports of others to decide about itself.
 func (r *Report) hasSymptoms() bool {
@@ -121,10 +133,7 @@ func reportFields(f *calls.Fields, r *Report) {
 	calls.Int(f, &r.PeerLatency)
 	calls.Bool(f, &r.WantsProbes)
 	calls.List(f, &r.Unreachable, calls.Int)
-	calls.List(f, &r.FailedLinks, func(f *calls.Fields, l *Link) {
-		calls.Int(f, &l.Peer)
-		calls.Int(f, &l.For)
-	})
+	calls.List(f, &r.FailedLinks, linkFields)
 	calls.Bool(f, &r.Starting)
 	calls.Uint(f, &r.Fault)
 	calls.Int(f, &r.FaultFor)
@@ -138,4 +147,12 @@ func reportFields(f *calls.Fields, r *Report) {
 	calls.Int(f, &r.PeerRoundTrip)
 	calls.Bool(f, &r.KeepsLeases)
 	calls.Int(f, &r.StuckRead)
+	calls.List(f, &r.PoorLinks, linkFields)
+	calls.List(f, &r.Troubles, linkFields)
+	calls.Bool(f, &r.Busy)
+}
+
+func linkFields(f *calls.Fields, l *Link) {
+	calls.Int(f, &l.Peer)
+	calls.Int(f, &l.For)
 }

@@ -53,9 +53,12 @@ type observation struct {
 	disk        disktime.Sample
 	unreachable []api.BrokerID
 	failedLinks []Link
+	poorLinks   []Link
+	troubles    []Link
 	cutOff      bool
 	roundTrips  []time.Duration // of each peer
 	shortOfCPU  func() bool
+	overdue     bool // the step has begun late
 
 	starting, leads   bool
 	automatic, manual bool // the settings
@@ -66,8 +69,9 @@ type observation struct {
 
 // rule decides about one broker. It has no clock and does no I/O. The zero value is a healthy broker.
 type rule struct {
-	last     Report
-	distance distance
+	last      Report
+	distance  distance
+	lackedCPU history
 
 	// These are the times for which a condition has held without a break.
 	peersSync, slower, chosen, inService, unable time.Duration
@@ -93,6 +97,9 @@ func (u *rule) decide(o *observation) Report {
 	u.peersSync = lasted(u.peersSync, r.PeerLatency > 0 && r.PeerLatency < suspectAfter)
 	u.slower = lasted(u.slower, u.isSlower(&r) && !o.writesMore())
 	u.distance.observe(o, &r)
+	r.PoorLinks, r.Troubles = o.poorLinks, o.troubles
+	u.lackedCPU = u.lackedCPU.add(o.overdue)
+	r.Busy = u.lackedCPU.total() >= busyAfter
 	u.chosen = lasted(u.chosen, u.isChosenEnd(o, r))
 
 	r.Fault = u.fault(o)
@@ -167,6 +174,25 @@ func (u *rule) isChosenEnd(o *observation, own Report) bool {
 	return slices.Contains(chooseEnds(reports), o.self)
 }
 
+// hasPoorLinks reports whether most links of this broker are poor, and most other brokers cannot say that of theirs.
+func (o *observation) hasPoorLinks() bool {
+	most := func(links []Link) bool { return 2*len(links) >= o.brokers }
+	alike := 1
+	for _, r := range o.others {
+		alike += oneIf(most(r.PoorLinks))
+	}
+	return most(o.poorLinks) && 2*alike < o.brokers
+}
+
+// isDown reports whether an unreachable broker seems not to run. A broker with poor links needs another to confirm it.
+func (o *observation) isDown(id api.BrokerID) bool {
+	confirmed := !o.hasPoorLinks()
+	for _, r := range o.others {
+		confirmed = confirmed || slices.Contains(r.Unreachable, id)
+	}
+	return o.others[id] == nil && confirmed
+}
+
 // fault returns the greatest fault that the broker has.
 func (u *rule) fault(o *observation) Fault {
 	alone := u.peersSync >= contrastFor || u.last.Fault == HungDisk
@@ -182,6 +208,9 @@ func (u *rule) fault(o *observation) Fault {
 	case u.slower >= slowAfter, o.disk.StuckRead > 0:
 		return SlowDisk
 	case u.distance.slower >= slowAfter:
+		return SlowLink
+	case u.holdLeft > 0 && o.hasPoorLinks():
+		// Poor links only keep a broker aside. Their cause may be its load, which would move on with the leaderships.
 		return SlowLink
 	case u.holdLeft > 0:
 		return Recovering
@@ -207,7 +236,7 @@ func (o *observation) allows(f Fault, works bool) bool {
 	}
 	if works {
 		for _, id := range o.unreachable {
-			if o.others[id] == nil {
+			if o.isDown(id) {
 				out++
 			}
 		}

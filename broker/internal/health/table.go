@@ -61,9 +61,10 @@ func (t *table) current(now time.Time) map[api.BrokerID]*Report {
 func (t *table) message(own *Report, now time.Time) []Report {
 	others := t.current(now)
 	runs := func(id api.BrokerID) bool { return id == own.Broker || others[id] != nil }
+	ends := View(others).linkEnds()
 	var relayed []Report
 	for _, r := range others {
-		if r.hasFindings() || slices.ContainsFunc(r.Unreachable, runs) {
+		if r.hasFindings() || ends[r.Broker] || slices.ContainsFunc(r.Unreachable, runs) {
 			relayed = append(relayed, *r)
 		}
 	}

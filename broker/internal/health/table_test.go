@@ -68,7 +68,7 @@ func FuzzExchange(f *testing.F) {
 	New(Config{Self: 1, Peers: &seed})
 	reply, err := methodExchange.Call(f.Context(), &seed, "1",
 		[]Report{{Broker: 2, Fault: FailedLink, Aside: true, FailedLinks: []Link{{3, time.Minute}}}, {Broker: 3}})
-	if err != nil || len(reply) != 2 || reply[1].FailedLinks[0].Peer != 3 {
+	if err != nil || len(reply) != 3 || reply[1].FailedLinks[0].Peer != 3 {
 		f.Fatal(reply, err)
 	}
 	f.Add(seed.request)

@@ -30,8 +30,21 @@ func (v View) Of(id api.BrokerID) *Report {
 
 // LinkFailed reports whether either of two brokers has found that the other runs but cannot be reached.
 func (v View) LinkFailed(a, b api.BrokerID) bool {
-	return slices.ContainsFunc(v.Of(a).FailedLinks, func(l Link) bool { return l.Peer == b }) ||
-		slices.ContainsFunc(v.Of(b).FailedLinks, func(l Link) bool { return l.Peer == a })
+	return hasLink(v.Of(a).FailedLinks, b) || hasLink(v.Of(b).FailedLinks, a)
+}
+
+// linkEnds returns the brokers to which another has a failed or poor link.
+func (v View) linkEnds() map[api.BrokerID]bool {
+	ends := map[api.BrokerID]bool{}
+	for _, r := range v {
+		for _, l := range r.FailedLinks {
+			ends[l.Peer] = true
+		}
+		for _, l := range r.PoorLinks {
+			ends[l.Peer] = true
+		}
+	}
+	return ends
 }
 
 // Standing returns the part that the broker's replicas take in elections.
@@ -56,15 +69,22 @@ func (r *Report) MayBlock() bool { return r.DiskHangs() || r.StuckRead > 0 }
 // Finding names a sick part of the cluster.
 type Finding struct {
 	Fault Fault
-	// Peer is the other end of a failed link, and otherwise api.NoBroker.
+	// Peer is the other end of a failed or poor link, and otherwise api.NoBroker.
 	Broker, Peer api.BrokerID
 	For          time.Duration
 	Text         string
 }
 
-// Findings lists the findings about all brokers, and each failed link once.
+// Findings lists the findings about all brokers, and each failed or poor link once.
 func (v View) Findings() (all []Finding) {
 	links := map[[2]api.BrokerID]bool{}
+	addLink := func(f Fault, id api.BrokerID, l Link, format string) {
+		ends := [2]api.BrokerID{min(id, l.Peer), max(id, l.Peer)}
+		if !links[ends] {
+			links[ends] = true
+			all = append(all, Finding{f, ends[0], ends[1], l.For, fmt.Sprintf(format, ends[0], ends[1])})
+		}
+	}
 	for _, id := range slices.Sorted(maps.Keys(v)) {
 		r := v[id]
 		if r.DiskHangs() {
@@ -75,11 +95,11 @@ func (v View) Findings() (all []Finding) {
 			all = append(all, Finding{r.Fault, id, api.NoBroker, r.FaultFor, text})
 		}
 		for _, l := range r.FailedLinks {
-			ends := [2]api.BrokerID{min(id, l.Peer), max(id, l.Peer)}
-			if !links[ends] {
-				links[ends] = true
-				all = append(all, Finding{FailedLink, ends[0], ends[1], l.For,
-					fmt.Sprintf("brokers %d and %d cannot reach each other", ends[0], ends[1])})
+			addLink(FailedLink, id, l, "brokers %d and %d cannot reach each other")
+		}
+		for _, l := range r.PoorLinks {
+			if !r.Busy && !v.Of(l.Peer).Busy && !v.LinkFailed(id, l.Peer) {
+				addLink(SlowLink, id, l, "the link between brokers %d and %d loses packets or is too slow for its traffic")
 			}
 		}
 	}
@@ -127,6 +147,10 @@ func (r *Report) describeFault() string {
 		return fmt.Sprintf("the disk of broker %d is slow: a sync takes %s, against %s on other brokers", r.Broker,
 			milliseconds(max(r.Latency, r.Stalled)), milliseconds(r.PeerLatency))
 	case SlowLink:
+		if len(r.PoorLinks) > 1 {
+			return fmt.Sprintf("the links of broker %d are slow: answers on %d of them are often late", r.Broker,
+				len(r.PoorLinks))
+		}
 		return fmt.Sprintf("the links of broker %d are slow: a round trip takes %s, against %s between other brokers",
 			r.Broker, milliseconds(r.RoundTrip), milliseconds(r.PeerRoundTrip))
 	case Manual:

@@ -233,6 +233,7 @@ var advice = []struct {
 	{words: "has not finished a sync", next: checkDisk},
 	{words: "is slow: a sync takes", next: checkDisk},
 	{words: "cannot reach each other", next: checkNetwork},
+	{words: "loses packets or is too slow", next: checkNetwork},
 	{words: "cannot reach a majority", next: "Open the console on another broker. " + checkNetwork},
 	{words: "broker.set.aside", next: "Unset that setting to bring the broker back."},
 	{words: "metadata group has no leader",
