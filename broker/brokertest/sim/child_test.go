@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"os"
 	"regexp"
@@ -25,6 +26,7 @@ const (
 	envResult   = "FLOTILLA_SIM_RESULT"   // the file that the result goes to
 	envLog      = "FLOTILLA_SIM_LOG"      // the level of the brokers' log, which goes to stderr
 	envProfile  = "FLOTILLA_SIM_PROFILE"  // the file that a CPU profile goes to, if any
+	envPair     = "FLOTILLA_SIM_PAIR"     // Plan.Pair as JSON
 )
 
 // TestOneSchedule runs one schedule, in a process that suite.run has started. Otherwise it does nothing.
@@ -39,6 +41,9 @@ func TestOneSchedule(t *testing.T) {
 	}
 	plan, err := planOf(os.Getenv(envScenario), seed)
 	if err != nil {
+		t.Fatal(err)
+	}
+	if err := json.Unmarshal([]byte(cmp.Or(os.Getenv(envPair), "null")), &plan.Pair); err != nil {
 		t.Fatal(err)
 	}
 	log := hclog.New(&hclog.LoggerOptions{Level: hclog.LevelFromString(os.Getenv(envLog)), Output: os.Stderr,

@@ -160,7 +160,7 @@ func (n *Node) config(l *life) (broker.Config, error) {
 	cfg.Seams = broker.Seams{
 		PulsarDelayedMax: 1,
 		Parallelism:      int(cfg.ID), // so that pairs of brokers differ, whatever the machine
-		CPULoad:          func() float64 { return 0 },
+		CPULoad:          func() float64 { return when(l.period.Load() > 0, 1.0) },
 
 		GRPCListener: grpcLn, PeerListener: peerLn, Gossip: port, Now: n.now, UnsecuredTenants: true,
 		DialPeer: n.c.Net.processOn(n.IP).dial,

@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -32,6 +33,10 @@ type half struct {
 	n      *Network
 	link   link
 	opened link // from the host that has opened the connection
+
+	forgotten    atomic.Bool // nothing arrives any more, not even a reset
+	sent         int         // bytes; under n.mu
+	stalledUntil time.Time   // under n.mu
 
 	mu        sync.Mutex
 	chunks    []chunk
@@ -67,6 +72,17 @@ func (n *Network) pair(a, b addr) (near, far *Conn) {
 
 // drop forgets a connection that was never used. The caller has n.mu.
 func (c *Conn) drop() { delete(c.n.host(c.local.ip).ends, c) }
+
+// forget silently drops all further packets of the connection.
+func (c *Conn) forget() {
+	c.in.forgotten.Store(true)
+	c.out.forgotten.Store(true)
+}
+
+func (c *Conn) reset() {
+	c.in.reset(0)
+	c.out.reset(0)
+}
 
 // gone says that this end vanished with its host.
 func (c *Conn) gone() bool {
@@ -181,7 +197,8 @@ func (h *half) take(b []byte) int {
 // directions.
 func (c *Conn) Write(b []byte) (int, error) {
 	c.n.mu.Lock()
-	latency := c.n.latency(c.out.link)
+	latency := c.n.latency(c.out.link) + c.n.stall(c.out)
+	c.out.sent += len(b)
 	reached := !c.n.host(c.remote.ip).off && !c.n.cuts(c.out) && !c.n.cuts(c.in)
 	c.n.mu.Unlock()
 	if len(b) == 0 {
@@ -207,7 +224,7 @@ func (h *half) write(b []byte, latency time.Duration, to addr, reached bool) (br
 		switch {
 		case h.finished:
 			return false, net.ErrClosed
-		case h.err != nil || h.closed || h.lost && reached:
+		case h.err != nil, h.closed && !h.forgotten.Load(), h.lost && reached:
 			return true, &net.OpError{Op: "write", Net: "tcp", Addr: to, Err: os.NewSyscallError("write", syscall.EPIPE)}
 		case expired(h.writeBy):
 			return false, os.ErrDeadlineExceeded

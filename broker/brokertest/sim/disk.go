@@ -29,6 +29,9 @@ type Disk struct {
 	faults *vfs.Faulty
 	rng    *rand.Rand // under mu
 
+	period atomic.Int64            // of a machine that lacks CPU: see untilScheduled
+	stuck  atomic.Pointer[stuckOp] // may be nil
+
 	mu     sync.Mutex
 	syncMs [2]int // a sync takes this long, from and to, in ms of virtual time
 	stall  time.Time
@@ -42,6 +45,14 @@ type Disk struct {
 	// quarantines has the replicas that were given up as damaged, on any broker: the reason by server ID. They are
 	// taken from the commands of the metadata group that this disk stores.
 	quarantines map[string]string
+}
+
+// stuckOp makes one kind of operation hang on the paths with a prefix.
+type stuckOp struct {
+	op       vfs.Op
+	prefix   string
+	released <-chan struct{}
+	hit      atomic.Bool
 }
 
 // NewDisk returns an empty disk.
@@ -127,7 +138,7 @@ func (d *Disk) delay() time.Duration {
 	if d.syncMs[1] > 0 {
 		took = time.Duration(d.syncMs[0]*1000+d.rng.IntN(1+1000*(d.syncMs[1]-d.syncMs[0]))) * time.Microsecond
 	}
-	return max(took, time.Until(d.stall))
+	return max(took, time.Until(d.stall), untilScheduled(time.Duration(d.period.Load())))
 }
 
 func (d *Disk) quarantined() map[string]string {
@@ -176,6 +187,19 @@ func (l *life) wait() error {
 		}
 	}
 	return l.check("sync", "")
+}
+
+// waitIfStuck returns at once unless the disk's stuckOp matches.
+func (l *life) waitIfStuck(op vfs.Op, name string) {
+	s := l.stuck.Load()
+	if s == nil || s.op != op || !strings.HasPrefix(name, s.prefix) {
+		return
+	}
+	s.hit.Store(true)
+	select {
+	case <-s.released:
+	case <-l.dead:
+	}
 }
 
 // lifeFS is the file system as one life sees it.
@@ -262,6 +286,7 @@ func (f *lifeFS) Stat(name string) (vfs.Info, error) {
 
 func (f *lifeFS) SyncDir(name string) error {
 	if f.slow {
+		f.l.waitIfStuck(vfs.OpSync, name)
 		if err := f.l.wait(); err != nil {
 			return err
 		}
@@ -285,6 +310,11 @@ type lifeFile struct {
 	name string
 }
 
+func (f *lifeFile) ReadAt(p []byte, off int64) (int, error) {
+	f.fs.l.waitIfStuck(vfs.OpRead, f.name)
+	return f.File.ReadAt(p, off)
+}
+
 func (f *lifeFile) WriteAt(p []byte, off int64) (int, error) {
 	if err := f.fs.l.check("write", f.name); err != nil {
 		return 0, err
@@ -306,6 +336,7 @@ func (f *lifeFile) Sync() error { return f.sync(f.File.Sync) }
 func (f *lifeFile) sync(do func() error) error {
 	name := strings.TrimSuffix(f.name, ".new") // a new journal or vote store stays open under its temporary name
 	if f.fs.slow || name == votesFile || name == journalFile || name == probeFile {
+		f.fs.l.waitIfStuck(vfs.OpSync, name)
 		if err := f.fs.l.wait(); err != nil {
 			return err
 		}

@@ -75,6 +75,23 @@ func (g linkGraph) isolated(broker int) bool {
 	return true
 }
 
+// suspects are the brokers that all failed links have in common, or else the ends of all of them.
+func (g linkGraph) suspects() []int {
+	var common, ends []int
+	for broker := range g.brokers {
+		if g.connected(^(uint(1) << broker)) {
+			common = append(common, broker)
+		}
+		if slices.ContainsFunc(g.failed, func(l [2]int) bool { return l[0] == broker || l[1] == broker }) {
+			ends = append(ends, broker)
+		}
+	}
+	if len(common) > 0 {
+		return common
+	}
+	return ends
+}
+
 // cutOff reports whether all links of a broker have failed in both directions.
 func (g linkGraph) cutOff(broker int) bool {
 	n := 0

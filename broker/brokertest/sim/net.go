@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -25,6 +26,10 @@ type linkState struct {
 	// blocked is a firewall's rule. It drops packets, and cuts the connections that the link's first host has opened, in
 	// both directions. The connections that the other host opens work.
 	blocked bool
+	// drop is like loss, but retransmissions vanish too, so that streams and dials stall with TCP's backoff.
+	drop float64
+	// period is that of a host that lacks CPU, at either end: see untilScheduled.
+	period time.Duration
 }
 
 // Network is a network in memory between hosts that are named by IP addresses. Streams have a latency, links that can
@@ -139,7 +144,50 @@ func (n *Network) latency(l link) time.Duration {
 	if s.loss > 0 && rng.Float64() < s.loss {
 		d += 200*time.Millisecond + time.Duration(rng.Int64N(int64(200*time.Millisecond))) // a retransmission
 	}
-	return d
+	return d + untilScheduled(s.period)
+}
+
+// TCP's first timeouts for data and for a handshake. Each further one is twice as long.
+const dataTimeout, handshakeTimeout = 200 * time.Millisecond, time.Second
+
+// retransmissionsMax bounds a stall, because it is drawn in advance and so can outlast its fault.
+const retransmissionsMax = 6
+
+// backoff is how long one packet is retransmitted on a link that drops packets. The caller has mu.
+func (n *Network) backoff(l link, timeout time.Duration) (stall time.Duration) {
+	drop := n.links[l].drop
+	for i := 0; drop > 0 && i < retransmissionsMax; i++ {
+		lost := n.rng(l).Float64() < drop
+		if !lost {
+			break
+		}
+		stall += timeout << i
+	}
+	return stall
+}
+
+// stall is the backoff of a write. What is written during a stall arrives at its end. The caller has mu.
+func (n *Network) stall(h *half) time.Duration {
+	now := time.Now()
+	if now.Before(h.stalledUntil) {
+		return 0
+	}
+	stall := n.backoff(h.link, dataTimeout)
+	h.stalledUntil = now.Add(stall)
+	return stall
+}
+
+// byTraffic returns the connections from a host to an address, beginning with the one that has sent the most.
+func (n *Network) byTraffic(from, hostport string) (conns []*Conn) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for c := range n.host(from).ends {
+		if c.remote.String() == hostport {
+			conns = append(conns, c)
+		}
+	}
+	slices.SortFunc(conns, func(a, b *Conn) int { return b.out.sent - a.out.sent })
+	return conns
 }
 
 func (n *Network) isCut(h *half) bool {
@@ -149,7 +197,9 @@ func (n *Network) isCut(h *half) bool {
 }
 
 // cuts reports whether nothing arrives in one direction of a connection. The caller has mu.
-func (n *Network) cuts(h *half) bool { return n.links[h.link].cut || n.links[h.opened].blocked }
+func (n *Network) cuts(h *half) bool {
+	return n.links[h.link].cut || n.links[h.opened].blocked || h.forgotten.Load()
+}
 
 // Crash takes a host's ends of all connections away. With power, the host has lost its power, and the other ends are
 // told nothing. Otherwise only the process was killed, and the other ends are reset.
@@ -201,8 +251,7 @@ func (n *Network) Break(a, b string) {
 	}
 	n.mu.Unlock()
 	for _, c := range ends {
-		c.in.reset(0)
-		c.out.reset(0)
+		c.reset()
 	}
 }
 
@@ -304,6 +353,7 @@ func (p process) dial(ctx context.Context, _, hostport string) (net.Conn, error)
 	for {
 		n.mu.Lock()
 		wait := n.latency(link{from, a.ip}) + n.latency(link{a.ip, from})
+		wait += n.backoff(link{from, a.ip}, handshakeTimeout) + n.backoff(link{a.ip, from}, handshakeTimeout)
 		n.mu.Unlock()
 		if err := sleep(ctx, wait); err != nil {
 			return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: a, Err: os.ErrDeadlineExceeded}

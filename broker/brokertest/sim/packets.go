@@ -78,7 +78,7 @@ func (p *Port) WriteTo(b []byte, to string) (time.Time, error) {
 		copies = 2
 	}
 	for range copies {
-		if s.cut || p.n.rng(l).Float64() < s.loss || p.n.host(p.at.ip).packets[p.at.port] != p {
+		if s.cut || p.n.rng(l).Float64() < s.loss+s.drop || p.n.host(p.at.ip).packets[p.at.port] != p {
 			continue
 		}
 		time.AfterFunc(p.n.latency(l), func() { p.n.deliver(a, p.at, data) })

@@ -30,6 +30,10 @@ type Plan struct {
 	Operated bool
 	// Sick: the steps are lasting faults, one after the other, during which clients must make progress. See sick.go.
 	Sick bool
+	// Pair, unless it is nil, has the first of those faults observed for a comparison. See pair.go.
+	Pair *Pair
+	// FewProbers leaves only the probers of AMQP and MQTT. It saves CPU time where waits have no limit.
+	FewProbers bool
 	// Absent are the clients that do nothing in this run. Fewer clients cost less. They also uncover bugs that the work
 	// of the absent ones would hide.
 	Absent Work
@@ -144,6 +148,7 @@ type Step struct {
 	Amount int    // what it means depends on the fault
 	What   string // what an operator asks for, where that needs words: operator.go
 	Beside bool   // the operator goes on while the step lasts
+	Then   *Step  // with Plan.Sick: a second fault, which begins at its At and ends with this one
 }
 
 func (s Step) String() string {
@@ -158,6 +163,9 @@ func (s Step) String() string {
 	}
 	if s.For > 0 {
 		text += fmt.Sprintf(" for %.3f s", s.For.Seconds())
+	}
+	if s.Then != nil {
+		text += ", and from " + strings.TrimSpace(s.Then.String())
 	}
 	if s.Beside {
 		text += ", and meanwhile"

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,10 +29,24 @@ type prober struct {
 	due    chan struct{} // asks for another round
 	leased bool          // its connection has state, so a sick broker disconnects it last
 
-	mu       sync.Mutex
-	rounds   []timedRound
-	lastErr  error // of the round that is under way
-	firstErr error // of all rounds
+	mu      sync.Mutex
+	rounds  []timedRound
+	lastErr error   // of the round that is under way
+	first   failure // of all rounds
+}
+
+// failure is an attempt that has failed, unless err is nil.
+type failure struct {
+	err    error
+	round  int
+	at     time.Time
+	waited time.Duration
+}
+
+func (p *prober) firstFailure() failure {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.first
 }
 
 // timedRound is one round with all its retries. end is zero while it is under way.
@@ -75,7 +88,9 @@ func (p *prober) attempt(ctx context.Context, n int) (succeeded bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.lastErr = err
-	p.firstErr = cmp.Or(p.firstErr, err)
+	if p.first.err == nil {
+		p.first = failure{err: err, round: n, at: time.Now(), waited: p.rounds[n].took()}
+	}
 	if err == nil {
 		p.rounds[n].end = time.Now()
 	}
@@ -125,8 +140,8 @@ func (p *prober) stalled(since time.Time, limit time.Duration) error {
 func (p *prober) keptState() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.leased && p.firstErr != nil {
-		return fmt.Errorf("the %s has lost its connection: %w", p, p.firstErr)
+	if p.leased && p.first.err != nil {
+		return fmt.Errorf("the %s has lost its connection: %w", p, p.first.err)
 	}
 	return nil
 }

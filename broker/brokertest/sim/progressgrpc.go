@@ -183,6 +183,10 @@ func (s site) useNewTopic(c *client.Client, p *prober) error {
 
 // startProbers starts a prober of each kind that works before, during and after a fault.
 func (s site) startProbers(ps *probers) error {
+	if s.r.plan.FewProbers {
+		s.startLeasedProbers(ps, "")
+		return nil
+	}
 	for _, k := range []struct {
 		kind  string
 		setUp func(*client.Client, *prober) error

@@ -43,9 +43,14 @@ func (s site) startWireProbers(ps *probers, prefix string) error {
 	if err != nil {
 		return err
 	}
-	ps.start(committer, s.connectedProber(prefix+"AMQP client", amqpPort, s.openAMQP),
-		s.connectedProber(prefix+"MQTT client", mqttPort, (&mqttSession{site: s}).open))
+	ps.start(committer)
+	s.startLeasedProbers(ps, prefix)
 	return nil
+}
+
+func (s site) startLeasedProbers(ps *probers, prefix string) {
+	ps.start(s.connectedProber(prefix+"AMQP client", amqpPort, s.openAMQP),
+		s.connectedProber(prefix+"MQTT client", mqttPort, (&mqttSession{site: s}).open))
 }
 
 func (s site) kafkaClient(opts ...kgo.Opt) (*kgo.Client, error) {
@@ -148,14 +153,18 @@ func (s site) connectedProber(kind string, port int, open func(context.Context, 
 	}}
 }
 
-// openAMQP declares as many queues as there are brokers, and consumes from them.
-func (s site) openAMQP(_ context.Context, socket net.Conn) (roundTrip, error) {
+func openChannel(socket net.Conn) (*amqp.Channel, error) {
 	conn, err := amqp.Open(socket, amqp.Config{Vhost: "/", Locale: "en_US", Heartbeat: 60 * second,
 		SASL: []amqp.Authentication{&amqp.PlainAuth{Username: "guest", Password: "guest"}}})
 	if err != nil {
 		return nil, err
 	}
-	ch, err := conn.Channel()
+	return conn.Channel()
+}
+
+// openAMQP declares as many queues as there are brokers, and consumes from them.
+func (s site) openAMQP(_ context.Context, socket net.Conn) (roundTrip, error) {
+	ch, err := openChannel(socket)
 	if err != nil {
 		return nil, err
 	}
@@ -180,7 +189,7 @@ func (s site) openAMQP(_ context.Context, socket net.Conn) (roundTrip, error) {
 	}, ch.Confirm(false)
 }
 
-func amqpRoundTrip(ctx context.Context, ch *amqp.Channel, queue string, inbox <-chan amqp.Delivery, body []byte) error {
+func publishConfirmed(ctx context.Context, ch *amqp.Channel, queue string, body []byte) error {
 	confirm, err := ch.PublishWithDeferredConfirm("", queue, false, false,
 		amqp.Publishing{Body: body, DeliveryMode: amqp.Persistent})
 	if err != nil {
@@ -189,6 +198,13 @@ func amqpRoundTrip(ctx context.Context, ch *amqp.Channel, queue string, inbox <-
 	stored, err := confirm.WaitContext(ctx)
 	if !stored {
 		return errors.Join(errors.New("the message was not confirmed"), err)
+	}
+	return nil
+}
+
+func amqpRoundTrip(ctx context.Context, ch *amqp.Channel, queue string, inbox <-chan amqp.Delivery, body []byte) error {
+	if err := publishConfirmed(ctx, ch, queue, body); err != nil {
+		return err
 	}
 	for d := range inbox {
 		err := d.Ack(false)

@@ -62,6 +62,8 @@ type Result struct {
 	Checked map[string]int
 	// Waits are the longest waits of clients in a plan with Sick, by fault and kind of client.
 	Waits map[string]time.Duration
+	// Outcome is nil without Plan.Pair.
+	Outcome *Outcome
 }
 
 // run is one run of a plan.
@@ -98,6 +100,8 @@ type run struct {
 	application streamsGroupWork
 
 	tiers tiers
+
+	outcome *Outcome // Result.Outcome
 
 	rackReader *client.Consumer
 	skew       skew
@@ -761,6 +765,7 @@ func (r *run) result() Result {
 		Name: r.plan.Name, Seed: r.plan.Seed, Faults: len(h.Faults), Trouble: maps.Clone(r.work.trouble),
 		Timeline: slices.Clone(r.timeline), Stalls: stall.Report(), Checked: maps.Clone(r.checks), Waits: maps.Clone(r.waits),
 		VirtualMs: r.rec.Now().Milliseconds(), Problems: slices.Clone(r.problems), Echoes: r.c.Net.echoes,
+		Outcome: r.outcome,
 	}
 	if len(out.Problems) > 0 {
 		// After a problem nothing was read back, so the checker would report losses that are none. The problem alone is

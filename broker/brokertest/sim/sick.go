@@ -38,6 +38,12 @@ const (
 // sickness is a lasting fault, and what the cluster has to do about it.
 type sickness struct {
 	begin, end func()
+	// then begins the fault of Step.Then. It is nil if none is to come.
+	then func()
+	// err says that the fault could not be prepared.
+	err error
+	// sick are the brokers that may be blamed for the fault, and down are those that it ends.
+	sick, down []*Node
 	// victim is the broker that new clients try first.
 	victim *Node
 	// limit is the longest wait of a client. If it is 0, only safety and the return are checked.
@@ -70,7 +76,8 @@ func (r *run) serveProtocols(n *Node, cfg *broker.Config) {
 // sicken brings the steps of a plan with Sick about.
 func (r *run) sicken(rng *rand.Rand) error {
 	defer r.heal()
-	for _, topic := range []string{probedTopic, transactedTopic, kafkaProbedTopic, mqttProbedTopic} {
+	topics := when(!r.plan.FewProbers, []string{probedTopic, transactedTopic, kafkaProbedTopic})
+	for _, topic := range append(topics, mqttProbedTopic) {
 		settings := map[string]string{}
 		if topic == mqttProbedTopic {
 			settings["mqtt.filters"] = "probed/#"
@@ -81,12 +88,18 @@ func (r *run) sicken(rng *rand.Rand) error {
 	}
 	for i, s := range r.plan.Steps {
 		e := &episode{r: r, step: s, name: fmt.Sprint("step", i), probers: newProbers(r.plan.Pace)}
+		if i == 0 && r.plan.Pair != nil {
+			e.observer = r.newObserver()
+		}
 		if err := e.run(rng); err != nil {
 			r.problem("%s %s: %v", s.Fault, s.What, err) // before the probers stop, so that the stacks show them
 			e.stop()
 			return errors.New("a lasting fault was not handled")
 		}
 		e.stop()
+		if e.repeats() != nil {
+			break
+		}
 	}
 	return nil
 }
@@ -98,6 +111,8 @@ type episode struct {
 	step    Step
 	name    string
 	probers *probers
+	// observer is nil unless the episode is compared in a pair.
+	observer *observer
 
 	began, restarted time.Time
 	// These are from before the fault.
@@ -110,6 +125,47 @@ func (e *episode) stop() {
 		e.end()
 	}
 	e.probers.stop()
+	if e.observer != nil {
+		e.observer.stop()
+	}
+}
+
+// repeats returns the outcome of the run that this episode repeats, or nil.
+func (e *episode) repeats() *Outcome {
+	if e.observer == nil {
+		return nil
+	}
+	return e.r.plan.Pair.Repeats
+}
+
+// prepare sets the fault up. A repetition lasts as long as its first run, and leaves the checks of progress to that.
+func (e *episode) prepare(roles []*Node) error {
+	e.sickness = e.r.sicknessOf(e.step, roles)
+	if e.err != nil || e.observer == nil {
+		return e.err
+	}
+	if first := e.repeats(); first != nil {
+		e.step.For = first.Lasted
+		e.limit, e.steady, e.short = 0, false, false
+	}
+	return e.observer.align()
+}
+
+// conclude ends the observation, but not earlier than the first run of the pair did.
+func (e *episode) conclude(lasted time.Duration) error {
+	if e.observer == nil {
+		return nil
+	}
+	if first := e.repeats(); first != nil {
+		if err := e.watchUntil(first.Observed); err != nil {
+			return err
+		}
+	}
+	e.observer.out.Lasted = lasted
+	if err := e.observer.finish(e.probers, e.sick); err != nil {
+		return err
+	}
+	return e.observer.checkStored()
 }
 
 func (e *episode) run(rng *rand.Rand) (err error) {
@@ -118,10 +174,15 @@ func (e *episode) run(rng *rand.Rand) (err error) {
 		return fmt.Errorf("before the fault: %w", err)
 	}
 	roles := r.roles()
-	e.sickness = sicknesses[e.step.Fault](r, e.step, roles)
+	if err := e.prepare(roles); err != nil {
+		return err
+	}
 	e.probers.beginRound()
 	time.Sleep(time.Duration(rng.Int64N(int64(12 * milli))))
 	e.began = time.Now()
+	if e.observer != nil {
+		e.observer.begin()
+	}
 	if r.plan.Founders == 3 && len(r.plan.Steps) == 1 { // otherwise the controller may still be balancing
 		e.epochs = r.epochs()
 	}
@@ -136,11 +197,16 @@ func (e *episode) run(rng *rand.Rand) (err error) {
 	if err != nil {
 		return err
 	}
+	lasted := time.Since(e.began)
 	e.end()
+	e.down = nil
 	if err := e.awaitReturn(); err != nil {
 		return fmt.Errorf("after the fault: %w", err)
 	}
 	r.checked(checkedReturns, 1)
+	if err := e.conclude(lasted); err != nil {
+		return err
+	}
 	if e.short {
 		return e.probers.check((*prober).keptState)
 	}
@@ -149,6 +215,11 @@ func (e *episode) run(rng *rand.Rand) (err error) {
 
 // warmUp starts the probers, and measures their usual latencies.
 func (e *episode) warmUp() error {
+	if e.observer != nil {
+		if err := e.observer.start(); err != nil {
+			return err
+		}
+	}
 	for i := range e.r.c.Members() {
 		if err := e.r.newSite(i, fmt.Sprint(e.name, "-", i+1)).startProbers(e.probers); err != nil {
 			return err
@@ -166,7 +237,9 @@ func (e *episode) warmUp() error {
 // endure checks the cluster while the fault lasts.
 func (e *episode) endure() error {
 	if e.limit == 0 {
-		return e.watchUntil(e.step.For)
+		err := e.watchUntil(e.step.For - watchEvery)
+		time.Sleep(e.step.For - time.Since(e.began))
+		return err
 	}
 	if err := e.awaitRound(); err != nil {
 		return err
@@ -250,6 +323,14 @@ func (e *episode) watchUntil(lasted time.Duration) (err error) {
 // watch lets a moment pass, and checks what has to hold at all times.
 func (e *episode) watch() error {
 	time.Sleep(watchEvery)
+	if e.observer != nil {
+		e.observer.noteAside()
+	}
+	if e.then != nil && time.Since(e.began) >= e.step.Then.At {
+		e.r.logf("second fault: %s", e.step.Then)
+		e.then()
+		e.then = nil
+	}
 	if err := e.supervise(); err != nil {
 		return err
 	}
@@ -269,7 +350,7 @@ func (e *episode) supervise() error {
 	e.r.reap()
 	for _, n := range e.r.c.Members() {
 		switch {
-		case n.Broker() != nil:
+		case n.Broker() != nil, slices.Contains(e.down, n):
 		case !e.fatal || n != e.victim:
 			return fmt.Errorf("broker %d has ended", n.ID)
 		case time.Since(e.restarted) >= restartEvery:
@@ -281,8 +362,9 @@ func (e *episode) supervise() error {
 }
 
 // roles are the brokers in the order of their IDs, beginning with the controller. Steps call them a, b, c and so on.
+// Those without a vote in the metadata group come last.
 func (r *run) roles() []*Node {
 	nodes := r.c.Members()
 	at := max(slices.Index(nodes, r.victim(Step{Victim: "controller"})), 0)
-	return slices.Concat(nodes[at:], nodes[:at])
+	return r.votersFirst(slices.Concat(nodes[at:], nodes[:at]))
 }

@@ -3,6 +3,7 @@ package sim
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
@@ -26,8 +27,72 @@ var sicknesses = map[string]func(r *run, s Step, roles []*Node) sickness{
 	"slow-links":     slowLinks,
 	"cut-links":      failedLinks(func(s *linkState, failed bool) { s.cut = failed }),
 	"blocked-links":  failedLinks(func(s *linkState, failed bool) { s.blocked = failed }),
-	"disk-pause":     briefly(hangingDisk),
+	"disk-pause":     briefly(pausedDisks),
 	"network-pause":  briefly(failedLinks(func(s *linkState, failed bool) { s.cut = failed })),
+	"links-pause":    pausedLinks,
+	"crash":          crashed(false),
+	"power-loss":     crashed(true),
+
+	"lost-connection": lostConnection,
+	"packet-loss":     packetLoss,
+	"starved-cpu":     starvedCPU,
+	"stuck-read":      stuckFile(vfs.OpRead),
+	"stuck-sync":      stuckFile(vfs.OpSync),
+}
+
+// sicknessOf prepares the faults of a step. Two faults together may leave no majority, so they have no limit.
+func (r *run) sicknessOf(s Step, roles []*Node) sickness {
+	first := sicknesses[s.Fault](r, s, roles)
+	if s.Then == nil || first.err != nil {
+		return first
+	}
+	then := r.sicknessOf(*s.Then, roles)
+	end := func() {
+		first.end()
+		then.end()
+	}
+	return sickness{begin: first.begin, then: then.begin, end: end, err: then.err, victim: first.victim,
+		sick: slices.Concat(first.sick, then.sick), down: slices.Concat(first.down, then.down)}
+}
+
+// onEach is a fault without a limit that is switched on and off for each broker that Step.What names, such as "ac".
+func onEach(s Step, roles []*Node, set func(n *Node, on bool)) sickness {
+	var sick []*Node
+	for _, role := range s.What {
+		sick = append(sick, roles[role-'a'])
+	}
+	setAll := func(on bool) {
+		for _, n := range sick {
+			set(n, on)
+		}
+	}
+	return sickness{victim: sick[0], sick: sick, begin: func() { setAll(true) }, end: func() { setAll(false) }}
+}
+
+func crashed(power bool) func(*run, Step, []*Node) sickness {
+	return func(r *run, s Step, roles []*Node) sickness {
+		k := onEach(s, roles, func(n *Node, _ bool) { n.Kill(power) })
+		k.down = k.sick
+		k.end = func() { r.startAll(k.down...) }
+		return k
+	}
+}
+
+func pausedDisks(_ *run, s Step, roles []*Node) sickness {
+	return onEach(s, roles, func(n *Node, on bool) {
+		if on {
+			n.Disk().hang()
+		} else {
+			n.Disk().resume()
+		}
+	})
+}
+
+// pausedLinks cuts links for exactly Step.For. Leases may expire meanwhile.
+func pausedLinks(r *run, s Step, roles []*Node) sickness {
+	k := failedLinks(func(s *linkState, failed bool) { s.cut = failed })(r, s, roles)
+	k.limit = 0
+	return k
 }
 
 // briefly makes a fault end after Step.For, whether or not the cluster has dealt with it.
@@ -42,7 +107,7 @@ func briefly(fault func(*run, Step, []*Node) sickness) func(*run, Step, []*Node)
 
 func sickDisk(s Step, roles []*Node) sickness {
 	n := roles[s.What[0]-'a']
-	return sickness{victim: n, limit: sickBrokerLimit,
+	return sickness{victim: n, sick: []*Node{n}, limit: sickBrokerLimit,
 		named: func(problems string) error { return mentions(problems, `disk of broker %d\b`, n.ID) }}
 }
 
@@ -86,7 +151,7 @@ func failingDisk(ops ...vfs.Op) func(*run, Step, []*Node) sickness {
 func slowLinks(r *run, s Step, roles []*Node) sickness {
 	n := roles[s.What[0]-'a']
 	delayBy := func(d time.Duration) { r.change(r.around(n, false, true, true), func(l *linkState) { l.delay = d }) }
-	return sickness{victim: n, limit: sickBrokerLimit,
+	return sickness{victim: n, sick: []*Node{n}, limit: sickBrokerLimit,
 		begin: func() { delayBy(time.Duration(s.Amount) * milli) }, end: func() { delayBy(0) },
 		named: func(problems string) error { return mentions(problems, `broker %d is set aside: the links`, n.ID) }}
 }
@@ -99,8 +164,12 @@ func failedLinks(set func(s *linkState, failed bool)) func(*run, Step, []*Node) 
 			from, to := roles[l[0]], roles[l[1]]
 			links = append(links, link{from.IP, to.IP})
 		}
+		var sick []*Node
+		for _, role := range g.suspects() {
+			sick = append(sick, roles[role])
+		}
 		return sickness{
-			victim: roles[g.failed[0][0]], limit: g.limit(),
+			victim: roles[g.failed[0][0]], sick: sick, limit: g.limit(),
 			begin: func() { r.change(links, func(s *linkState) { set(s, true) }) },
 			end:   func() { r.change(links, func(s *linkState) { set(s, false) }) },
 			named: func(problems string) error { return namesLinks(problems, g, roles) },

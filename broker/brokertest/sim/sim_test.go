@@ -26,7 +26,7 @@ var (
 	simSeed     = flag.Uint64("sim.seed", 0, "run the schedule of this seed only")
 	simScenario = flag.String("sim.scenario", "", "run the named schedule only")
 	simRuns     = flag.Int("sim.runs", 1, "how often to run a seed or a named schedule")
-	simLog      = flag.String("sim.log", "", "level of the brokers' logs of one schedule; they are kept if it fails")
+	simLog      = flag.String("sim.log", "", "level of the brokers' logs of one schedule; they are then always kept")
 	simOut      = flag.String("sim.out", "", "folder for what failed schedules leave; default: a new one")
 	simFirst    = flag.Uint64("sim.first", 0, "begin with this seed")
 	simMost     = flag.Int("sim.most", 1<<30, "run at most so many random schedules in -sim.time")
@@ -58,10 +58,12 @@ func planOf(name string, seed uint64) (Plan, error) {
 		return Random(seed), nil
 	case "sick":
 		return randomSickPlan(seed), nil
+	case "pairs":
+		return randomPairPlan(seed), nil
 	case "links":
 		return linksPlan(seed), nil
 	}
-	for _, s := range slices.Concat(scenarios, sickScenarios, []Plan{lazy, careless}) {
+	for _, s := range slices.Concat(scenarios, sickScenarios, pairScenarios, []Plan{lazy, careless}) {
 		if s.Name == name {
 			s.Seed = seed
 			return s, nil
@@ -75,7 +77,10 @@ func planOf(name string, seed uint64) (Plan, error) {
 // failure may need -sim.runs to show again. With -sim.time the seeds are new each time, to find new bugs.
 func TestSchedules(t *testing.T) {
 	s := newSuite(t)
+	s.paired = func(p Plan) bool { return p.Sick && *simScenario != "" }
 	switch {
+	case *simScenario == "pairs" && *simSeed == 0:
+		s.pairsUntil(time.Now().Add(*simTime), uint64(time.Now().UnixNano())%1e12)
 	case *simScenario == "links" && *simSeed == 0:
 		s.all(*simRuns*2*len(linkCombinations()), func(i int) (string, uint64) { return "links", uint64(i) + 1 })
 	case *simScenario == "sick" && *simSeed == 0:
@@ -124,6 +129,8 @@ func runScenarios(t *testing.T, from, to int) {
 type suite struct {
 	t     *testing.T
 	began time.Time
+	// paired says which plans run as a pair. It may be nil.
+	paired func(Plan) bool
 
 	mu      sync.Mutex
 	results []Result
@@ -188,8 +195,22 @@ func (s *suite) all(n int, next func(i int) (string, uint64)) {
 	wg.Wait()
 }
 
-// run runs one schedule in a process of its own.
+// run runs one schedule, once or as a pair.
 func (s *suite) run(name string, seed uint64) (Result, []byte) {
+	plan, err := planOf(name, seed)
+	if err != nil || s.paired == nil || !s.paired(plan) {
+		return s.runProcess(name, seed, nil)
+	}
+	return runPair(func(p Pair) (Result, []byte) { return s.runProcess(name, seed, &p) })
+}
+
+// runProcess runs one schedule in a process of its own. pair may be nil.
+func (s *suite) runProcess(name string, seed uint64, pair *Pair) (Result, []byte) {
+	pairJSON, err := json.Marshal(pair)
+	if err != nil {
+		s.t.Error(err)
+		return Result{}, nil
+	}
 	dir, err := os.MkdirTemp("", "sim-")
 	if err != nil {
 		s.t.Error(err)
@@ -203,6 +224,7 @@ func (s *suite) run(name string, seed uint64) (Result, []byte) {
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d", envSeed, seed), envScenario+"="+name, envResult+"="+file,
 		envLog+"="+level(), "GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=700MiB", "GOTRACEBACK=all")
+	cmd.Env = append(cmd.Env, envPair+"="+string(pairJSON))
 	if *simProfiles != "" {
 		cmd.Env = append(cmd.Env, envProfile+"="+filepath.Join(*simProfiles, fmt.Sprintf("%s%d.pprof", name, seed)))
 	}
@@ -265,6 +287,9 @@ func (s *suite) add(r Result, log []byte) {
 		s.trouble[k] += n
 	}
 	if r.Verdict == "ok" {
+		if len(r.Problems) > 0 || *simLog != "" {
+			s.t.Logf("%s\n%s%s\n%s", again(r), planText(r), strings.Join(r.Problems, "\n"), s.keep(r, log))
+		}
 		return
 	}
 	if r.Verdict == "INVALID" && r.Name == "" {
@@ -374,6 +399,12 @@ func (s *suite) report() {
 		told = append(told, fmt.Sprintf("%s: %d", k, s.trouble[k]))
 	}
 	s.t.Logf("clients were told:\n%s", strings.Join(told, "\n"))
+	for _, r := range s.results {
+		if len(r.Problems) > 0 {
+			summary, _, _ := strings.Cut(r.Problems[0], "\n")
+			s.t.Logf("%s: %s: %s", r.Verdict, again(r), strings.TrimSuffix(summary, ":"))
+		}
+	}
 	if !enoughAreValid(len(s.results), invalid) {
 		s.t.Errorf("%d of %d schedules were invalid, and nine in ten must be valid", invalid, len(s.results))
 	}

@@ -1,0 +1,108 @@
+package sim
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// A pair runs the first step of a plan with Sick twice, to find harm that setting brokers aside has caused.
+//
+//  1. The first run has the automation on. It makes all checks of sick.go, which decide how long the fault lasts.
+//  2. The control has it off, and repeats the fault on the same brokers for the same time. It checks only safety and
+//     the return. It begins only if its Layout is that of the first run.
+//  3. Each run yields an Outcome, and worseThan compares them.
+
+const (
+	// writeEvery is the pause between two writes to an observed partition.
+	writeEvery = second
+	// outageMargin is how many writes the control may complete while the same writer waits in the other run. It
+	// allows for an election and a client's backoff.
+	outageMargin = 8
+)
+
+// Outcome is what clients have seen of one fault. All times but Began count from the beginning of the fault.
+type Outcome struct {
+	// Layout says which brokers had which duties before the fault.
+	Layout Layout
+	// Began counts from the beginning of the run. The fault ended at Lasted, and the observation at Observed.
+	Began, Lasted, Observed time.Duration
+	// Losses has the time at which each loss was noticed, by a description that is the same in all runs.
+	Losses map[string]time.Duration
+	// Writes has the times of the acknowledgements, by partition.
+	Writes map[string][]time.Duration
+	// Aside says when which broker was set aside and why, and when it returned.
+	Aside []string
+}
+
+// harm is a loss or an outage.
+type harm struct {
+	what     string
+	outage   bool // what is a partition
+	from, to time.Duration
+}
+
+func (h harm) String() string {
+	if h.outage {
+		return fmt.Sprintf("%6.1f s: %s took no write until %.1f s", h.from.Seconds(), h.what, h.to.Seconds())
+	}
+	return fmt.Sprintf("%6.1f s: %s", h.from.Seconds(), h.what)
+}
+
+func (o *Outcome) harms() (all []harm) {
+	for _, what := range slices.Sorted(maps.Keys(o.Losses)) {
+		all = append(all, harm{what: what, from: o.Losses[what]})
+	}
+	for _, partition := range slices.Sorted(maps.Keys(o.Writes)) {
+		var last time.Duration
+		for _, at := range append(slices.Clone(o.Writes[partition]), o.Observed) {
+			if at-last > outageMargin*writeEvery {
+				all = append(all, harm{what: partition, outage: true, from: last, to: at})
+			}
+			last = at
+		}
+	}
+	return all
+}
+
+// shares reports whether this run has suffered the harm of another run too.
+func (o *Outcome) shares(h harm) bool {
+	if !h.outage {
+		_, lost := o.Losses[h.what]
+		return lost
+	}
+	writes := 0
+	for _, at := range o.Writes[h.what] {
+		if h.from < at && at < h.to {
+			writes++
+		}
+	}
+	return writes <= outageMargin
+}
+
+// worseThan returns the harms that none of the controls shares.
+func (o *Outcome) worseThan(controls ...*Outcome) []harm {
+	harms := o.harms()
+	for _, control := range controls {
+		harms = slices.DeleteFunc(harms, control.shares)
+	}
+	return harms
+}
+
+// explain describes harms with their circumstances.
+func (o *Outcome) explain(harms []harm) string {
+	var lines []string
+	for _, h := range harms {
+		lines = append(lines, h.String())
+	}
+	lines = append(lines, o.Aside...)
+	lines = append(lines, fmt.Sprintf("%6.1f s: the fault ended", o.Lasted.Seconds()))
+	slices.Sort(lines)
+	if len(o.Aside) == 0 {
+		lines = append(lines, "no broker was set aside")
+	}
+	return fmt.Sprintf("%s\nthe fault began at %.1f s of the timeline, with %+v", strings.Join(lines, "\n"),
+		o.Began.Seconds(), o.Layout)
+}
