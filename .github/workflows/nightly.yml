@@ -23,7 +23,7 @@ jobs:
       matrix:
         include:
           - { part: race, minutes: 180 }
-          - { part: sim, minutes: 60 }
+          - { part: sim, minutes: 95 }
           - { part: chaos, minutes: 120, packages: iproute2 strace, root: true }
           - { part: fuzz, minutes: 240 }
           - { part: conformance, minutes: 150, packages: kcat mosquitto-clients, clients: true }

@@ -69,7 +69,6 @@ func (run runOnce) inSameLayout(p Pair) (r Result, log []byte) {
 		if !strings.Contains(strings.Join(r.Problems, "\n"), errOtherLayout.Error()) {
 			return r, log
 		}
-		fmt.Println("DEBUG", r.Name, r.Problems[0])
 	}
 	r.Verdict = "INVALID"
 	return r, log

@@ -49,12 +49,18 @@ func (o *observer) start() error {
 	if err := o.r.running().AlterBroker(o.ctx, api.AlterBrokerRequest{Broker: api.NoBroker, Set: setting}); err != nil {
 		return err
 	}
+	placement := observedPlacement(o.r.plan.Founders)
+	// The idle clients create the topics that hold the leases. The seed decides where, through the brokers' load.
+	if extra := placement[:(o.r.plan.Seed-1)%3]; len(extra) > 0 {
+		if err := o.r.createPlaced("unused", extra, nil); err != nil {
+			return err
+		}
+	}
 	for _, n := range o.r.c.Members() {
 		if err := o.connectIdleClients(n); err != nil {
 			return fmt.Errorf("idle clients of broker %d: %w", n.ID, err)
 		}
 	}
-	placement := observedPlacement(o.r.plan.Founders)
 	if err := o.r.createPlaced(observedTopic, placement, nil); err != nil {
 		return err
 	}

@@ -22,6 +22,7 @@ var pairScenarios = []Plan{
 	pairPlan("network-outage", 3, Step{Fault: "links-pause", What: linksOf(3, 0, 1), For: 17 * second}),
 	pairPlan("long-hanging-disk", 3, Step{Fault: "hanging-disk", What: "b", For: 25 * second}),
 	pairPlan("lost-connection", 3, Step{Fault: "lost-connection", What: "a>b", For: 20 * second}),
+	pairPlan("lost-quiet-connection", 3, Step{Fault: "lost-connection", What: "b>c", Amount: 2, For: 20 * second}),
 	pairPlan("packet-loss", 3, Step{Fault: "packet-loss", What: "c", Amount: 45, For: time.Minute}),
 	pairPlan("starved-cpu", 3, Step{Fault: "starved-cpu", What: "b", Amount: 3000, For: 40 * second}),
 	pairPlan("stuck-read-then-crash", 3, Step{Fault: "stuck-read", What: "c", For: time.Minute,

@@ -7,12 +7,13 @@ import (
 	"time"
 )
 
-// TestSickBrokers runs the named schedules with lasting faults.
+// TestSickBrokers runs the named schedules with lasting faults, and the short ones as pairs.
 func TestSickBrokers(t *testing.T) {
 	if *simTime > 0 || *simSeed != 0 || *simScenario != "" {
 		return // asked for something else
 	}
 	s, plans := newSuite(t), sickScenarios
+	s.paired = func(p Plan) bool { return strings.HasSuffix(p.Name, "-pause") }
 	if testing.Short() {
 		plans = plans[:1]
 	}

@@ -201,7 +201,13 @@ func (s *suite) run(name string, seed uint64) (Result, []byte) {
 	if err != nil || s.paired == nil || !s.paired(plan) {
 		return s.runProcess(name, seed, nil)
 	}
-	return runPair(func(p Pair) (Result, []byte) { return s.runProcess(name, seed, &p) })
+	runs := 0
+	r, log := runPair(func(p Pair) (Result, []byte) {
+		runs++
+		return s.runProcess(name, seed, &p)
+	})
+	s.t.Logf("%s after %d runs: %s: %s", r.Verdict, runs, again(r), plan.Steps[0])
+	return r, log
 }
 
 // runProcess runs one schedule in a process of its own. pair may be nil.

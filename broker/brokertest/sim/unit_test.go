@@ -192,6 +192,41 @@ func TestCutLink(t *testing.T) {
 	})
 }
 
+func TestForgottenConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, a, b := connect(t)
+		n.byTraffic("10.0.0.1", "10.0.0.2:1")[0].forget()
+		say(t, b, "lost")
+		_ = b.Close()
+		say(t, a, "no reset comes back")
+		_ = a.SetReadDeadline(time.Now().Add(time.Hour))
+		if _, err := a.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("something came over a forgotten connection: %v", err)
+		}
+		if _, err := n.Dial(t.Context(), "10.0.0.1", "10.0.0.2:1"); err != nil {
+			t.Errorf("a new connection: %v", err)
+		}
+	})
+}
+
+func TestDroppedPacketsStallAStream(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, a, b := connect(t)
+		n.Change("10.0.0.1", "10.0.0.2", func(s *linkState) { s.drop = 0.5 })
+		stalls := map[int64]bool{}
+		for range 1000 {
+			sent := time.Now()
+			say(t, a, "one")
+			hear(t, b, "one")
+			stalls[time.Since(sent).Milliseconds()] = true
+		}
+		want := []int64{0, 200, 600, 1400, 3000, 6200, 12600}
+		if got := slices.Sorted(maps.Keys(stalls)); !slices.Equal(got, want) {
+			t.Errorf("the stalls took %v ms, want %v", got, want)
+		}
+	})
+}
+
 func TestPowerAndProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, a, _ := connect(t)

@@ -159,8 +159,9 @@ func (w *workload) start(rng *rand.Rand) (err error) {
 	if w.client, err = w.newClient(); err != nil {
 		return err
 	}
-	for topic, n := range map[string]int32{eventsTopic: eventsPartitions, condTopic: 1, trimTopic: 1} {
-		spec := client.TopicSpec{Name: topic, Partitions: n, ReplicationFactor: max(w.replicas, 3),
+	sizes := map[string]int32{eventsTopic: eventsPartitions, condTopic: 1, trimTopic: 1}
+	for _, topic := range []string{eventsTopic, condTopic, trimTopic} { // the order decides the placement
+		spec := client.TopicSpec{Name: topic, Partitions: sizes[topic], ReplicationFactor: max(w.replicas, 3),
 			Settings: map[string]string{"segment.bytes": "65536"}}
 		if w.flush != "" {
 			spec.Settings["flush"] = w.flush
