@@ -55,24 +55,26 @@ func TestLossyBrokerReturnsWhenNeeded(t *testing.T) {
 	m.within(lifetime + reconnectTime + step)
 }
 
-func TestTieEndsNoLease(t *testing.T) {
+func TestTieCostsNoClient(t *testing.T) {
 	m := newModel(t, 3)
+	m.relays = true
 	m.sever(0, 2)
-	m.keepsLeases(5 * time.Minute)
+	m.sparesClients(5 * time.Minute)
 	m.delayAround(0, 1, rand.New(rand.NewPCG(1, 0)))
 	m.stays(reblameMargin-step, 2)
 	m.within(5*time.Second, 0)
-	m.keepsLeases(time.Minute)
+	m.pass(holdMin + step) // the other end returns
+	m.sparesClients(time.Minute)
 }
 
-func TestCommonEndOfFailedLinksEndsItsLeases(t *testing.T) {
+func TestCommonEndOfFailedLinksDropsWaitingClients(t *testing.T) {
 	m := newModel(t, 5)
 	m.sever(0, 3)
 	m.sever(0, 4)
 	m.within(6*time.Second, 0)
-	m.stays(LeaseGrace, 0)
-	if own := m.brokers[0].own; !own.EndsLeases() {
-		t.Errorf("it keeps its leases: %+v", own)
+	m.stays(ClientGrace, 0)
+	if own := m.brokers[0].own; !own.DropsWaiting {
+		t.Errorf("it keeps them: %+v", own)
 	}
 }
 
