@@ -24,7 +24,8 @@ func (m *memoryLimit) meter(brokers int64) func() broker.MemoryMeasurement {
 	if m.bytes == 0 {
 		return nil
 	}
-	meter := &memoryMeter{limit: int64(m.bytes), brokers: brokers, readSockets: broker.CgroupSockets(os.DirFS("/"), int64(m.bytes))}
+	meter := &memoryMeter{limit: int64(m.bytes), brokers: brokers,
+		readSockets: broker.CgroupSockets(os.DirFS("/"), int64(m.bytes))}
 	return meter.measure
 }
 
