@@ -70,6 +70,7 @@ func (before contacts) observe(o *observation, peers []Peer, voters int, reach p
 		out.fellSilent = out.fellSilent || p.Silent
 		switch stopped := p.Left || p.Refused && !out.fellSilent; {
 		case stopped:
+			o.stopped = append(o.stopped, p.ID)
 			out.history = linkHistory{}
 		case !p.Stalled || !p.Inbound:
 			missing = append(missing, p)

@@ -20,9 +20,9 @@ const (
 	poorAfter    = 6 * time.Second
 	outageWeight = 1500 * time.Millisecond
 
-	// A broker is busy if, for busyAfter within memory, its steps have begun at least overdueBy late.
-	busyAfter = 2 * time.Second
-	overdueBy = 50 * time.Millisecond
+	// A step that begins overdueBy late has waited for a processor. A round trip waits for one waitsPerRoundTrip times.
+	overdueBy         = 50 * time.Millisecond
+	waitsPerRoundTrip = 4
 )
 
 // history has a bit for each step within memory, which is set if a condition held. The lowest bit is the newest.
@@ -37,6 +37,15 @@ func (h history) total() time.Duration { return time.Duration(bits.OnesCount64(u
 // span returns the time from the first to the last step in which the condition held.
 func (h history) span() time.Duration {
 	return time.Duration(bits.Len64(uint64(h>>bits.TrailingZeros64(uint64(h))))) * step
+}
+
+// isBusy reports whether a broker has lacked CPU often enough to explain a poor link, and all its troubles with peers.
+func isBusy(lackedCPU history, troubles []Link) bool {
+	worst := poorAfter
+	for _, l := range troubles {
+		worst = max(worst, l.For)
+	}
+	return waitsPerRoundTrip*lackedCPU.total() >= worst
 }
 
 // linkHistory is the recent past of the link to one peer.

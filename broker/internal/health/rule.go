@@ -52,6 +52,7 @@ type observation struct {
 
 	disk        disktime.Sample
 	unreachable []api.BrokerID
+	stopped     []api.BrokerID // the unreachable brokers that have left or closed their ports
 	failedLinks []Link
 	poorLinks   []Link
 	troubles    []Link
@@ -99,7 +100,7 @@ func (u *rule) decide(o *observation) Report {
 	u.distance.observe(o, &r)
 	r.PoorLinks, r.Troubles = o.poorLinks, o.troubles
 	u.lackedCPU = u.lackedCPU.add(o.overdue)
-	r.Busy = u.lackedCPU.total() >= busyAfter
+	r.Busy = isBusy(u.lackedCPU, o.troubles)
 	u.chosen = lasted(u.chosen, u.isChosenEnd(o, r))
 
 	r.Fault = u.fault(o)
@@ -184,9 +185,10 @@ func (o *observation) hasPoorLinks() bool {
 	return most(o.poorLinks) && 2*alike < o.brokers
 }
 
-// isDown reports whether an unreachable broker seems not to run. A broker with poor links needs another to confirm it.
+// isDown reports whether an unreachable broker seems not to run. Silence needs confirmation by another broker,
+// because its cause may be this one.
 func (o *observation) isDown(id api.BrokerID) bool {
-	confirmed := !o.hasPoorLinks()
+	confirmed := slices.Contains(o.stopped, id)
 	for _, r := range o.others {
 		confirmed = confirmed || slices.Contains(r.Unreachable, id)
 	}
