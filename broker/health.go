@@ -46,7 +46,7 @@ func (b *Broker) endsLeases(id api.BrokerID) bool { return b.healthView().Of(id)
 // isClosed is true from the moment when the calls to a hanging broker are failed, so that no further one gets stuck.
 func (b *Broker) isClosed(id api.BrokerID) bool {
 	r := b.healthView().Of(id)
-	return r.Closed || r.Standing() == transport.Hung
+	return r.Closed || r.StoresNothing()
 }
 
 // watchHealth starts the monitor. Logging and leadership transfers can wait for a sick disk, so each has a goroutine of
@@ -136,7 +136,7 @@ func (b *Broker) awaitHealth() bool {
 	}
 }
 
-// handOverWhileAside transfers leaderships. A transfer needs the disk, so the followers take those of a hanging one.
+// handOverWhileAside transfers leaderships. If the whole disk hangs, the followers have to take them.
 func (b *Broker) handOverWhileAside() {
 	leads := func() bool { return slices.ContainsFunc(b.replicas.All(), (*replicas.Replica).Leads) }
 	handOver := b.newAsideHandOver()

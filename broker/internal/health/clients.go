@@ -35,11 +35,15 @@ func (u *rule) treatClients(o *observation, r *Report) {
 	r.Diverts = u.unable > ClientGrace || catchingUp && u.last.Diverts
 	r.DropsWaiting = u.unable > ClientGrace && r.Fault != CutOff // a broker that is cut off has no evidence
 	r.KeepsLeases = u.unable <= staleMax && !(catchingUp && u.last.EndsLeases())
-	r.Closed = r.Diverts && (r.Fault == HungDisk || !o.leads)
+	r.Closed = r.Diverts && (r.StoresNothing() || !o.leads)
 	r.Refuses = r.Diverts || r.Aside && r.Fault > Recovering && !r.Fault.preventsService()
 	// When the whole network fails, all brokers are cut off, and a load balancer would have none left.
 	r.Unready = r.Aside && (r.Diverts || u.last.Unready || r.Fault != CutOff && r.Fault != Recovering)
 }
+
+// StoresNothing reports whether the broker is set aside, and completes no sync. With only some files stuck, it can
+// still serve the partitions that no other broker can take.
+func (r *Report) StoresNothing() bool { return r.Aside && r.Fault == HungDisk && r.Latency == 0 }
 
 // othersServeBetter reports whether the broker cannot serve some requests, which other brokers probably can.
 func (o *observation) othersServeBetter(r *Report) bool {

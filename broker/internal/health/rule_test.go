@@ -19,6 +19,11 @@ func TestHangingDisk(t *testing.T) {
 	}
 	m.stays(26*time.Second+step-ClientGrace, 2)
 	m.allSay("broker 2 is set aside: the disk of broker 2 has not finished a sync for 30 s")
+	if sick.own.Closed {
+		t.Error("a leader that still syncs some files is closed")
+	}
+	sick.latency = 0
+	m.step()
 	if !sick.own.Closed {
 		t.Error("a broker whose disk hangs keeps clients")
 	}
