@@ -108,8 +108,11 @@ func TestPoorLinkIsNamed(t *testing.T) {
 			m.allSay("the link between brokers 0 and 1 loses packets or is too slow for its traffic")
 			m.brokers[0].shortOfCPU = true
 			m.stays(memory)
+			m.allSay("the link between brokers 0 and 1 is slow, and broker 0 lacks CPU")
+			m.brokers[1].shortOfCPU = true
+			m.stays(memory)
 			m.allSay()
-			m.brokers[0].shortOfCPU = false
+			m.brokers[0].shortOfCPU, m.brokers[1].shortOfCPU = false, false
 			m.stays(memory)
 			m.alter = nil
 			m.stays(slowAfter)

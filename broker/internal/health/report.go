@@ -110,10 +110,11 @@ func (r *Report) EndsLeases() bool { return r.Unavailable && !r.KeepsLeases }
 
 // hasFindings reports whether operators and all other brokers need to know of the report.
 func (r *Report) hasFindings() bool {
-	return r.Fault != None || r.Stalled >= hungAfter || len(r.FailedLinks) > 0 || r.blamesNetwork()
+	return r.Fault != None || r.Stalled >= hungAfter || len(r.FailedLinks) > 0 || r.namesPoorLinks()
 }
 
-func (r *Report) blamesNetwork() bool { return len(r.PoorLinks) > 0 && !r.Busy }
+// namesPoorLinks is false for a busy broker, which may only have read its answers late.
+func (r *Report) namesPoorLinks() bool { return len(r.PoorLinks) > 0 && !r.Busy }
 
 // hasSymptoms reports whether the broker needs the reports of others to decide about itself.
 func (r *Report) hasSymptoms() bool {

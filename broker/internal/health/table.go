@@ -57,7 +57,7 @@ func (t *table) current(now time.Time) map[api.BrokerID]*Report {
 	return reports
 }
 
-// message returns a broker's own report, and those of others that have findings or may show a failed link.
+// message returns a broker's own report, and those of others that have findings or may show a failed or poor link.
 func (t *table) message(own *Report, now time.Time) []Report {
 	others := t.current(now)
 	runs := func(id api.BrokerID) bool { return id == own.Broker || others[id] != nil }

@@ -98,8 +98,14 @@ func (v View) Findings() (all []Finding) {
 			addLink(FailedLink, id, l, "brokers %d and %d cannot reach each other")
 		}
 		for _, l := range r.PoorLinks {
-			if !r.Busy && !v.Of(l.Peer).Busy && !v.LinkFailed(id, l.Peer) {
-				addLink(SlowLink, id, l, "the link between brokers %d and %d loses packets or is too slow for its traffic")
+			switch {
+			case r.Busy, v.LinkFailed(id, l.Peer):
+			case v.Of(l.Peer).Busy:
+				addLink(SlowLink, id, l, "the link between brokers %d and %d is slow, and "+
+					fmt.Sprintf("broker %d lacks CPU", l.Peer))
+			default:
+				addLink(SlowLink, id, l,
+					"the link between brokers %d and %d loses packets or is too slow for its traffic")
 			}
 		}
 	}
