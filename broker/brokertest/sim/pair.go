@@ -21,6 +21,8 @@ const (
 	// outageMargin is how many writes the control may complete while the same writer waits in the other run. It
 	// allows for an election and a client's backoff.
 	outageMargin = 8
+	// observeAfter is the least time for which clients are observed after the fault.
+	observeAfter = 10 * second
 )
 
 // Outcome is what clients have seen of one fault. All times but Began count from the beginning of the fault.
@@ -29,6 +31,8 @@ type Outcome struct {
 	Layout Layout
 	// Began counts from the beginning of the run. The fault ended at Lasted, and the observation at Observed.
 	Began, Lasted, Observed time.Duration
+	// Erratic says that the fault causes outages at moments that differ between runs.
+	Erratic bool
 	// Losses has the time at which each loss was noticed, by a description that is the same in all runs.
 	Losses map[string]time.Duration
 	// Writes has the times of the acknowledgements, by partition.
@@ -49,6 +53,13 @@ func (h harm) String() string {
 		return fmt.Sprintf("%6.1f s: %s took no write until %.1f s", h.from.Seconds(), h.what, h.to.Seconds())
 	}
 	return fmt.Sprintf("%6.1f s: %s", h.from.Seconds(), h.what)
+}
+
+// recurs reports whether two runs have the same loss, or both have an outage.
+func recurs(first, again []harm) bool {
+	return slices.ContainsFunc(first, func(a harm) bool {
+		return slices.ContainsFunc(again, func(b harm) bool { return a.what == b.what || a.outage && b.outage })
+	})
 }
 
 func (o *Outcome) harms() (all []harm) {
@@ -72,6 +83,12 @@ func (o *Outcome) shares(h harm) bool {
 	if !h.outage {
 		_, lost := o.Losses[h.what]
 		return lost
+	}
+	asLong := func(own harm) bool {
+		return own.what == h.what && own.to-own.from+outageMargin*writeEvery >= h.to-h.from
+	}
+	if o.Erratic && slices.ContainsFunc(o.harms(), asLong) {
+		return true
 	}
 	writes := 0
 	for _, at := range o.Writes[h.what] {

@@ -9,21 +9,26 @@ import (
 )
 
 // Elections and lost packets differ between any two runs. So a harm fails a pair only if none of several controls
-// shares it, and if another run with the automation is also worse than all of them.
+// shares it, and if it recurs in another run with the automation.
 const (
 	controlsMax, repeatsMax = 5, 3
 	// controlStretch makes the fault of each further control last longer. A lease that expires just before the end of
 	// the fault in one run then does so in a control too.
 	controlStretch = 500 * milli
 	// layoutTries bounds the runs that end early because the brokers have other duties than in the first run.
-	layoutTries = 12
+	layoutTries = 4
 )
 
 // runOnce is one run of a schedule, with its log.
 type runOnce func(Pair) (Result, []byte)
 
-// runPair returns the result of the first run, to which it adds the verdict of the comparison.
+// runPair begins anew if the first run had a layout that the controls do not get.
 func runPair(run runOnce) (Result, []byte) {
+	return runOnce(func(Pair) (Result, []byte) { return run.compare() }).inSameLayout(Pair{})
+}
+
+// compare returns the result of the first run, to which it adds the verdict of the comparison.
+func (run runOnce) compare() (Result, []byte) {
 	on, log := run(Pair{})
 	if on.Verdict != "ok" {
 		return on, log
@@ -47,13 +52,14 @@ func runPair(run runOnce) (Result, []byte) {
 			return on, log
 		}
 	}
-	finding := on.Outcome.explain(on.Outcome.worseThan(controls...))
+	harms := on.Outcome.worseThan(controls...)
+	finding := on.Outcome.explain(harms)
 	for range repeatsMax {
 		again, againLog := run.inSameLayout(Pair{Repeats: on.Outcome})
 		if again.Verdict == "FAIL" {
 			return again, againLog
 		}
-		if again.Verdict == "ok" && len(again.Outcome.worseThan(controls...)) > 0 {
+		if again.Verdict == "ok" && recurs(harms, again.Outcome.worseThan(controls...)) {
 			on.Verdict = "FAIL"
 			on.Problems = []string{"the automation did harm that no control has:", finding}
 			return on, log
@@ -100,6 +106,8 @@ func TestVerdictOfAPair(t *testing.T) {
 	}
 	type runs []*Outcome // the last one repeats
 	none, will := outage(0, 0), loss("will", second)
+	erratic := outage(30, 45)
+	erratic.Erratic = true
 	for _, c := range []struct {
 		name    string
 		on, off runs
@@ -115,6 +123,8 @@ func TestVerdictOfAPair(t *testing.T) {
 		{"an election", runs{outage(5, 11)}, runs{none}, "ok"},
 		{"a slightly longer outage", runs{outage(0, 35)}, runs{outage(1, 30)}, "ok"},
 		{"a much longer outage", runs{outage(0, 45)}, runs{outage(1, 30)}, "FAIL"},
+		{"an outage at another time", runs{outage(5, 20)}, runs{outage(30, 45)}, "FAIL"},
+		{"the same with an erratic fault", runs{outage(5, 20)}, runs{erratic}, "ok"},
 		{"no write at all", runs{outage(0, 60)}, runs{none}, "FAIL"},
 	} {
 		count := map[bool]int{}

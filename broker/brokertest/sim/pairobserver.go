@@ -175,7 +175,7 @@ func (o *observer) begin() {
 
 var durations = regexp.MustCompile(`[\d.]+ ?(s|ms|min)\b`)
 
-// noteAside records the changes in which brokers are set aside, and why.
+// noteAside records which brokers are set aside, and why. Later changes of the cause are only in the timeline.
 func (o *observer) noteAside() {
 	for _, n := range o.r.c.Members() {
 		b := n.Up()
@@ -187,13 +187,16 @@ func (o *observer) noteAside() {
 		if kind == o.causes[n] {
 			continue
 		}
+		wasAside := o.causes[n] != ""
 		o.causes[n] = kind
 		text := fmt.Sprintf("broker %d is in service again", n.ID)
 		if aside {
 			text = fmt.Sprintf("broker %d is set aside%s", n.ID, cause)
 		}
 		o.r.logf("%s", text)
-		o.out.Aside = append(o.out.Aside, fmt.Sprintf("%6.1f s: %s", time.Since(o.began).Seconds(), text))
+		if aside != wasAside {
+			o.out.Aside = append(o.out.Aside, fmt.Sprintf("%6.1f s: %s", time.Since(o.began).Seconds(), text))
+		}
 	}
 }
 

@@ -107,8 +107,9 @@ func randomShortStep(rng *rand.Rand, brokers int) Step {
 // randomPartialStep strikes the first of the roles.
 func randomPartialStep(rng *rand.Rand, roles []int) Step {
 	victim, lasts := roleNames(roles[0]), someSeconds(rng, 10, 45)
+	outbound := victim + ">" + roleNames(roles[1])
 	return oneOf(rng,
-		Step{Fault: "lost-connection", What: fmt.Sprint(victim, ">", roleNames(roles[1])), Amount: rng.IntN(6), For: lasts},
+		Step{Fault: "lost-connection", What: outbound, Amount: rng.IntN(6), For: lasts},
 		Step{Fault: "packet-loss", What: victim, Amount: 5 + rng.IntN(56), For: lasts},
 		Step{Fault: "starved-cpu", What: victim, Amount: 100 + rng.IntN(4000), For: lasts},
 		Step{Fault: oneOf(rng, "stuck-read", "stuck-sync"), What: victim, For: someSeconds(rng, 30, 45)})

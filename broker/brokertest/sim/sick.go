@@ -33,6 +33,8 @@ const (
 	namedWithin = 30 * second
 	// restartEvery is how often a supervisor starts a broker that ends itself.
 	restartEvery = 4 * second
+	// relapseHold is how long a broker may stay aside after many relapses.
+	relapseHold = 320 * second
 )
 
 // sickness is a lasting fault, and what the cluster has to do about it.
@@ -58,6 +60,8 @@ type sickness struct {
 	fatal bool
 	// short says that no client with state may lose its connection.
 	short bool
+	// erratic says that the fault comes and goes, at moments that differ between runs.
+	erratic bool
 }
 
 // serveProtocols gives a broker the default timings, a coordinator partition for each broker, and more listeners.
@@ -156,11 +160,14 @@ func (e *episode) conclude(lasted time.Duration) error {
 	if e.observer == nil {
 		return nil
 	}
+	until := lasted + observeAfter
 	if first := e.repeats(); first != nil {
-		if err := e.watchUntil(first.Observed); err != nil {
-			return err
-		}
+		until = max(until, first.Observed)
 	}
+	if err := e.watchUntil(until); err != nil {
+		return err
+	}
+	e.observer.out.Erratic = e.erratic
 	e.observer.out.Lasted = lasted
 	if err := e.observer.finish(e.probers, e.sick); err != nil {
 		return err
@@ -286,7 +293,7 @@ func (e *episode) checkLatencies() error {
 }
 
 func (e *episode) awaitReturn() error {
-	if err := e.await(healthyWithin, e.r.allReturned); err != nil {
+	if err := e.await(healthyWithin+when(e.erratic, relapseHold), e.r.allReturned); err != nil {
 		return err
 	}
 	return e.awaitRound()

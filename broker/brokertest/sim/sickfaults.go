@@ -52,7 +52,8 @@ func (r *run) sicknessOf(s Step, roles []*Node) sickness {
 		then.end()
 	}
 	return sickness{begin: first.begin, then: then.begin, end: end, err: then.err, victim: first.victim,
-		sick: slices.Concat(first.sick, then.sick), down: slices.Concat(first.down, then.down)}
+		sick: slices.Concat(first.sick, then.sick), down: slices.Concat(first.down, then.down),
+		erratic: first.erratic || then.erratic}
 }
 
 // onEach is a fault without a limit that is switched on and off for each broker that Step.What names, such as "ac".

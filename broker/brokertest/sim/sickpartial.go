@@ -36,19 +36,23 @@ func lostConnection(r *run, s Step, roles []*Node) sickness {
 
 // packetLoss drops Step.Amount percent of the packets between some brokers and their peers.
 func packetLoss(r *run, s Step, roles []*Node) sickness {
-	return onEach(s, roles, func(n *Node, on bool) {
+	k := onEach(s, roles, func(n *Node, on bool) {
 		r.change(r.around(n, false, true, true), func(l *linkState) { l.drop = when(on, float64(s.Amount)/100) })
 	})
+	k.erratic = true
+	return k
 }
 
 // starvedCPU lets brokers send, receive and sync only in a tenth of each period of Step.Amount ms. Their timers run.
 func starvedCPU(r *run, s Step, roles []*Node) sickness {
-	return onEach(s, roles, func(n *Node, on bool) {
+	k := onEach(s, roles, func(n *Node, on bool) {
 		period := when(on, time.Duration(s.Amount)*milli)
 		links := append(r.around(n, true, true, true), link{n.IP, proberHost}, link{proberHost, n.IP})
 		r.change(links, func(l *linkState) { l.period = period })
 		n.Disk().period.Store(int64(period))
 	})
+	k.erratic = true
+	return k
 }
 
 // untilScheduled is how long a process waits that runs in the first tenth of each period. With 0 it always runs.
