@@ -184,7 +184,7 @@ proto-check: check-go ## Check that the generated gRPC code is up to date
 ##@ Inject faults
 .PHONY: sim chaos soak bin/soak ordinary ordinary-short fuzz fuzz-kafka test-overload test-stall test-stall-short
 
-sim: check-go ## Simulate whole clusters under random faults on a virtual clock; SIM_TIME=5m, SEED= or SIM=name repeats one, RUNS= times, SIM=sick or links has lasting faults, STALLS=1 injects goroutine stalls
+sim: check-go ## Simulate whole clusters under random faults on a virtual clock; SIM_TIME=5m, SEED= or SIM=name repeats one, RUNS= times, SIM=sick, links or pairs has lasting faults, STALLS=1 injects goroutine stalls
 	$(GO) test $(if $(STALLS),-overlay "$$($(GO) run ./scripts/verify/stalls bin/stalls)") -count=1 -timeout 0 -v ./broker/brokertest/sim -run '^TestSchedules$$' -sim.time $(SIM_TIME) -sim.runs $(RUNS) $(if $(SEED),-sim.seed $(SEED)) $(if $(SIM),-sim.scenario $(SIM)) $(ARGS)
 
 chaos: build ## Inject faults into real brokers and check the result; SCENARIO=kill-leader (or all, list), TIME=20s of faults each, SEED=, REPEAT=, FROM=older binary

@@ -38,6 +38,7 @@ groups:
             {{ if eq $labels.fault "failed_link" }}brokers {{ $labels.broker }} and {{ $labels.peer }} have not reached each other
             {{- else if eq $labels.fault "hung_disk" }}the disk of broker {{ $labels.broker }} has not finished a sync
             {{- else if eq $labels.fault "slow_disk" }}the disk of broker {{ $labels.broker }} has been slow
+            {{- else if $labels.peer }}the link between brokers {{ $labels.broker }} and {{ $labels.peer }} has been slow
             {{- else if eq $labels.fault "slow_link" }}the links of broker {{ $labels.broker }} have been slow
             {{- else }}broker {{ $labels.broker }} has been cut off{{ end }} for {{ $value | humanizeDuration }}
           runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillabrokersick
