@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
@@ -35,25 +36,36 @@ func (b *Broker) watchPools(requests *server.Budget, unauthenticated *preauth.Li
 		}
 		return all
 	})
+	for _, p := range b.coordinatorPools() {
+		b.metrics.LookAtRefusals(p.Usage().Name, p.Refusals)
+	}
 }
 
-// groupMemory is the sum over the coordinator partitions that this broker leads.
+func (b *Broker) coordinatorPools() []*pool.Replicated {
+	return []*pool.Replicated{b.groups.GroupPool(), b.transactions.TransactionPool()}
+}
+
+// coordinatorWarnings names the limits that have recently refused a group or a transactional ID. They are no problems
+// of the cluster, because they must not stop the rolling restart that raises the limit.
+func (b *Broker) coordinatorWarnings() (warnings []string) {
+	for _, p := range b.coordinatorPools() {
+		if reason := p.Refusal(); reason != "" {
+			warnings = append(warnings, fmt.Sprintf("broker %d has refused requests because %s", b.cfg.ID, reason))
+		}
+	}
+	return warnings
+}
+
+// groupMemory is the sum over all replicas on this broker, with the tombstones of those that lead.
 func (b *Broker) groupMemory() pool.Usage {
-	sum := pool.Usage{Name: "groups"}
+	sum := b.groups.GroupPool().Usage()
 	for _, c := range b.coordinators.All() {
-		sum.Add(c.Groups.Memory())
+		sum.Add(c.Groups.TombstoneMemory())
 	}
 	return sum
 }
 
-// transactionMemory is the sum over the coordinator partitions that this broker leads.
-func (b *Broker) transactionMemory() pool.Usage {
-	sum := pool.Usage{Name: "transactions"}
-	for _, c := range b.coordinators.All() {
-		sum.Add(c.Transactions.Memory())
-	}
-	return sum
-}
+func (b *Broker) transactionMemory() pool.Usage { return b.transactions.TransactionPool().Usage() }
 
 // coordinatorCommands is the sum over the coordinator partitions that this broker leads.
 func (b *Broker) coordinatorCommands() pool.Usage {

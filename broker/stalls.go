@@ -44,6 +44,7 @@ func (b *Broker) stallWarnings(ctx context.Context) []string {
 	return warnings
 }
 
+// localStalls also names the limits of the coordinators, which stall new groups.
 func (b *Broker) localStalls() (warnings []string) {
 	for _, h := range b.replicas.All() {
 		if q, ok := h.Service().(*queue.Service); ok {
@@ -54,9 +55,9 @@ func (b *Broker) localStalls() (warnings []string) {
 	}
 	slices.Sort(warnings)
 	if more := len(warnings) - stallsMax; more > 0 {
-		return append(warnings[:stallsMax], fmt.Sprintf("%d more queues are stuck on broker %d", more, b.cfg.ID))
+		warnings = append(warnings[:stallsMax], fmt.Sprintf("%d more queues are stuck on broker %d", more, b.cfg.ID))
 	}
-	return warnings
+	return append(warnings, b.coordinatorWarnings()...)
 }
 
 func stallWarning(tp api.TopicPartition, stall queue.Stall) string {

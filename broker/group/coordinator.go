@@ -67,10 +67,11 @@ func NewCoordinator(cfg Config) (*Coordinator, error) {
 		cfg: cfg, now: time.Now,
 		settings: s,
 		limits: Limits{GroupsMax: pool.Ceiling(s.GroupsMax), MembersMax: s.MembersMax, OffsetsMax: s.OffsetsMax,
-			StateBytesMax: pool.Ceiling(s.StateBytesMax)},
+			StateBytesMax: estimateFactor * pool.Ceiling(s.StateBytesMax)},
 		logger: cfg.Logger.With("partition", cfg.Partition.Name()),
 	}
 	c.Leadership = service.NewLeadership(cfg.Partition, c.begin)
+	c.follow()
 	cfg.Guard.Believe(c.now(), time.Now())
 	return c, nil
 }

@@ -138,12 +138,12 @@ func (g *group) offsetsGrowth(offsets []api.OffsetCommit) (n int64) {
 		if exists {
 			continue
 		}
-		n += offsetBytes + offsetExtra
+		n += offsetHeap
 		if g.log != nil {
 			n += logKeyBytes
 		}
 		if g.offsets[o.Topic] == nil && o.Topic != lastNew {
-			n += topicBytes + topicExtra + int64(len(o.Topic))
+			n += topicBytes + int64(len(o.Topic))
 			lastNew = o.Topic
 		}
 	}

@@ -36,7 +36,7 @@ type Machine struct {
 	checkpointBytes atomic.Int64 // of the last checkpoint
 
 	observer func(group string, actions []Action)
-	ledger   *pool.Ledger // of the running term, or nil
+	ledger   *pool.Ledger // or nil
 	// txnsAdded counts the entries of txns since it was last rebuilt, when it had txnsRebuilt: see noteTxns.
 	txnsAdded, txnsRebuilt int
 
@@ -198,7 +198,7 @@ func (m *Machine) expireOffsets(e *ExpireOffsets, at int64) []happening {
 func (m *Machine) forgetTopic(e *ForgetTopic) {
 	for _, g := range m.groups {
 		before := g.bytes()
-		for p, o := range g.offsets[e.Topic] {
+		for p, o := range g.offsets[e.Topic].descending {
 			if o.partition <= e.Last {
 				g.dropOffset(api.TopicPartition{Topic: e.Topic, Partition: p})
 			}
@@ -234,7 +234,9 @@ func (m *Machine) Restore(b []byte) error {
 	defer m.mu.Unlock()
 	m.groups, m.txns, m.bytes, m.failed = groups, map[int64]map[string]bool{}, 0, nil
 	m.restoreLogs(logs)
+	m.ledger.Clear()
 	for _, g := range groups {
+		m.ledger.Set(g.id, g.heap())
 		m.noteTxns(g)
 		m.bytes += g.bytes()
 	}

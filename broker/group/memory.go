@@ -4,6 +4,8 @@ import (
 	"context"
 	"maps"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 )
 
@@ -13,14 +15,27 @@ const (
 	groupExtra   = 768
 	memberExtra  = 384
 	pendingExtra = 192
-	topicExtra   = 384
-	offsetExtra  = 32
 	txnExtra     = 896
 	ownerExtra   = 48
 )
 
+// offsetHeap is what an offset takes in topicOffsets, with the spare capacity. It is less than offsetBytes, so the
+// state machine's own limit must be higher than the leader's, by estimateFactor.
+const offsetHeap, estimateFactor = 40, 2
+
 // memoryPool names the pool in errors, warnings and metrics.
 const memoryPool = "groups"
+
+// NewPool returns the memory for the groups of all coordinators of a broker. size may be nil.
+func NewPool(size func() int64, logger hclog.Logger) *pool.Replicated {
+	return pool.NewReplicated(memoryPool, "delete unused groups, shorten --offsets-retention", size, logger)
+}
+
+// follow charges the state to the broker's pool while the coordinator does not lead.
+func (c *Coordinator) follow() { c.cfg.Machine.chargeTo(c.cfg.Pool.Follow(c.settings.StateBytesMax)) }
+
+// ReleaseMemory takes the state out of Config.Pool. It is called when the replica has closed.
+func (c *Coordinator) ReleaseMemory() { c.cfg.Machine.chargeTo(nil) }
 
 // newLedger returns the pool of a term. Each group counts as so many bytes that GroupsMax of them fill it.
 func (c *Coordinator) newLedger() *pool.Ledger {
@@ -28,7 +43,11 @@ func (c *Coordinator) newLedger() *pool.Ledger {
 	if c.cfg.MemoryBytes != nil {
 		limit = min(limit, c.cfg.MemoryBytes())
 	}
-	l := pool.NewLedger(memoryPool, limit, limit/int64(c.settings.GroupsMax), pool.NewWarning(c.logger, memoryPool))
+	shared := c.cfg.Pool
+	if shared == nil {
+		shared = NewPool(nil, c.logger)
+	}
+	l := shared.Lead(limit, limit/int64(c.settings.GroupsMax))
 	l.Room = c.cfg.MemoryRoom
 	return l
 }
@@ -44,6 +63,9 @@ func (c *Coordinator) Memory() (used, limit int64) {
 	return usage.Used + used, usage.Limit + limit
 }
 
+// TombstoneMemory returns the bytes of the tombstones of the offsets topic, and their limit.
+func (c *Coordinator) TombstoneMemory() (used, limit int64) { return c.cfg.Machine.tombstoneMemory() }
+
 // Waiting returns the bytes of the events that wait to be proposed, and their limit. Both are 0 unless the coordinator
 // serves.
 func (c *Coordinator) Waiting() (used, limit int64) {
@@ -54,10 +76,11 @@ func (c *Coordinator) Waiting() (used, limit int64) {
 	return t.queue.Usage()
 }
 
-// chargeTo keeps a ledger up to date with all groups. nil ends that.
+// chargeTo keeps a ledger up to date with all groups, and closes the previous one. l may be nil.
 func (m *Machine) chargeTo(l *pool.Ledger) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.ledger.Close()
 	m.ledger = l
 	if l == nil {
 		return
@@ -77,13 +100,17 @@ func (t *term) reserve(ctx context.Context, ev Event) (release func(), err error
 			need = newGroupGrowth(ev, t.machine.logs.of(ev.groupID()))
 		}
 	})
-	return t.ledger.Reserve(ctx, ev.groupID(), need)
+	release, err = t.ledger.Reserve(ctx, ev.groupID(), need)
+	if ev.kind() == kindTxnCommit { // any other error is fatal to a producer, which reports its timeout
+		err = pool.Passing(err)
+	}
+	return release, err
 }
 
 // heap estimates the group's real memory in bytes. Unlike bytes, it may differ between releases.
 func (g *group) heap() int64 {
 	extra := groupExtra + len(g.id) + len(g.protocolType) + len(g.protocol) + pendingExtra*len(g.pending) +
-		topicExtra*len(g.offsets) + offsetExtra*g.offsetCount + txnExtra*len(g.txns)
+		(offsetHeap-offsetBytes)*g.offsetCount + txnExtra*len(g.txns)
 	return g.bytes() + g.memberExtra + g.logBytes() + int64(extra)
 }
 
@@ -114,16 +141,14 @@ const removedBytes = 64
 func (g *group) shrink() {
 	entries := len(g.members) + len(g.pending) + len(g.owners) + len(g.txns)
 	g.removed += max(g.entries-entries, 0)
+	abandoned := entries == 0 && g.entries > 0
 	g.entries = entries
-	if int64(g.removed)*removedBytes < g.heap()/2 {
+	if !abandoned && int64(g.removed)*removedBytes < g.heap()/2 {
 		return
 	}
 	g.removed = 0
 	g.members, g.static, g.pending, g.owners = copyOf(g.members), copyOf(g.static), copyOf(g.pending), copyOf(g.owners)
 	g.offsets, g.txns = copyOf(g.offsets), copyOf(g.txns)
-	for topic, offsets := range g.offsets {
-		g.offsets[topic] = copyOf(offsets)
-	}
 	for _, t := range g.txns {
 		t.offsets = copyOf(t.offsets)
 	}

@@ -407,7 +407,7 @@ func (a *assigner) forgetDeleted() {
 	last := map[string]api.PartitionID{}
 	a.t.machine.each(func(g *group) {
 		for topic, offsets := range g.offsets {
-			for p, o := range offsets {
+			for p, o := range offsets.ascending {
 				// Migrated offsets share the ID 0, so they can only be removed together, when their topic is gone.
 				if a.t.c.gone(api.TopicPartition{Topic: topic, Partition: p}, o.partition) &&
 					!a.t.c.migrated(api.TopicPartition{Topic: topic}, o.partition) {

@@ -43,10 +43,10 @@ func (m *Machine) passGaps(e *PassGaps) {
 	}
 	for _, g := range m.groups {
 		for topic, offsets := range g.offsets {
-			for p, o := range offsets {
+			for p, o := range offsets.ascending {
 				if gap := gaps[o.partition]; gap.From <= o.offset && o.offset < gap.To {
 					o.offset, o.leaderEpoch = gap.To, -1
-					offsets[p] = o
+					offsets.set(p, o)
 					g.touch(api.TopicPartition{Topic: topic, Partition: p})
 				}
 			}

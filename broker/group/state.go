@@ -70,7 +70,7 @@ type group struct {
 	members  map[string]*member
 	static   map[string]string // instance ID -> member ID
 	pending  map[string]int32  // IDs handed out, not yet used (KIP-394) -> session timeout, ms
-	offsets  map[string]map[int32]offset
+	offsets  map[string]*topicOffsets
 	txns     map[int64]*txnOffsets // offsets that wait for the end of a transaction, by producer ID
 
 	// newer: the group follows the newer protocol (newer.go). Its state is Empty or Stable then, generation is the
@@ -140,7 +140,7 @@ func newGroup(id string) *group {
 		members: map[string]*member{},
 		static:  map[string]string{},
 		pending: map[string]int32{},
-		offsets: map[string]map[int32]offset{},
+		offsets: map[string]*topicOffsets{},
 		txns:    map[int64]*txnOffsets{},
 		owners:  map[api.TopicPartition]*member{},
 	}
@@ -239,40 +239,39 @@ func (g *group) joinResult(m *member) api.JoinResult {
 }
 
 func (g *group) offset(tp api.TopicPartition) (offset, bool) {
-	o, ok := g.offsets[tp.Topic][tp.Partition]
-	return o, ok
+	return g.offsets[tp.Topic].get(tp.Partition)
 }
 
 func (g *group) setOffset(tp api.TopicPartition, o offset) {
 	ps := g.offsets[tp.Topic]
 	if ps == nil {
-		ps = map[int32]offset{}
+		ps = new(topicOffsets)
 		g.offsets[tp.Topic] = ps
 		g.offsetBytes += topicBytes + int64(len(tp.Topic))
 	}
-	if old, ok := ps[tp.Partition]; ok {
+	if old, ok := ps.get(tp.Partition); ok {
 		g.offsetBytes -= int64(len(old.metadata))
 	} else {
 		g.offsetCount++
 		g.offsetBytes += offsetBytes
 	}
 	g.offsetBytes += int64(len(o.metadata))
-	ps[tp.Partition] = o
+	ps.set(tp.Partition, o)
 	g.touch(tp)
 }
 
 func (g *group) dropOffset(tp api.TopicPartition) {
 	ps := g.offsets[tp.Topic]
-	old, ok := ps[tp.Partition]
+	old, ok := ps.get(tp.Partition)
 	if !ok {
 		return
 	}
-	delete(ps, tp.Partition)
+	ps.remove(tp.Partition)
 	g.touch(tp)
 	g.offsetCount--
-	g.removed++
 	g.offsetBytes -= offsetBytes + int64(len(old.metadata))
-	if len(ps) == 0 {
+	if len(ps.entries) == 0 {
+		g.removed++
 		delete(g.offsets, tp.Topic)
 		g.offsetBytes -= topicBytes + int64(len(tp.Topic))
 	}
@@ -281,9 +280,8 @@ func (g *group) dropOffset(tp api.TopicPartition) {
 // eachOffset visits the offsets in the order of topic and partition.
 func (g *group) eachOffset(f func(tp api.TopicPartition, o offset)) {
 	for _, topic := range slices.Sorted(maps.Keys(g.offsets)) {
-		ps := g.offsets[topic]
-		for _, p := range slices.Sorted(maps.Keys(ps)) {
-			f(api.TopicPartition{Topic: topic, Partition: p}, ps[p])
+		for p, o := range g.offsets[topic].ascending {
+			f(api.TopicPartition{Topic: topic, Partition: p}, o)
 		}
 	}
 }

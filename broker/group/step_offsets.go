@@ -2,6 +2,7 @@ package group
 
 import (
 	"math"
+	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/group/assign"
@@ -162,7 +163,7 @@ func (g *group) idle() bool {
 
 func (s *step) expireOffsets(retentionMs int64) {
 	tps := s.g.expired(s.at, retentionMs)
-	for _, tp := range tps {
+	for _, tp := range slices.Backward(tps) { // removing the last offset moves no others
 		s.g.dropOffset(tp)
 	}
 	if len(tps) > 0 {

@@ -68,7 +68,7 @@ func (c *Coordinator) begin(st *service.Term) (_ *term, end func()) {
 	t.Go(t.assigner.run)
 	return t, func() {
 		t.machine.observe(nil)
-		t.machine.chargeTo(nil)
+		c.follow()
 	}
 }
 

@@ -93,7 +93,7 @@ func TestLaterCommitWins(t *testing.T) {
 			for tp := range model {
 				got := noOffset
 				m.view("g", func(g *group) {
-					if g != nil && len(g.offsets[tp.Topic]) > 0 {
+					if g != nil {
 						if o, ok := g.offset(tp); ok {
 							got = o
 						}

@@ -23,6 +23,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/group"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
 	"github.com/flotilla-log/flotilla/broker/route"
@@ -60,6 +61,7 @@ type Groups struct {
 	route *route.Router
 	cfg   Config
 	log   hclog.Logger
+	pool  *pool.Replicated
 	// lastLags is a copy of the last result of Lags.
 	lastLags atomic.Pointer[[]metrics.Lag]
 }
@@ -71,8 +73,12 @@ var (
 
 // New returns Groups. Other brokers get answers from Serve on.
 func New(r *route.Router, cfg Config) *Groups {
-	return &Groups{route: r, cfg: cfg, log: r.Logger.Named("groups")}
+	log := r.Logger.Named("groups")
+	return &Groups{route: r, cfg: cfg, log: log, pool: group.NewPool(cfg.Coordinators.Hosted(cfg.MemoryBytes), log)}
 }
+
+// GroupPool returns the memory of the groups that this broker has replicas of.
+func (g *Groups) GroupPool() *pool.Replicated { return g.pool }
 
 // Serve answers other brokers from now on.
 func (g *Groups) Serve() { methodAdmin.Handle(g.route.Peers, route.Coded(g.route, g.onAdmin)) }
@@ -86,7 +92,7 @@ func (g *Groups) NewCoordinator(p service.Partition) (*group.Coordinator, error)
 		Settings: g.cfg.Settings, GroupSettings: g.settingsOf, Guard: g.cfg.Guard, ClockChecked: g.mayExpire,
 		Level: g.route.Metadata.Level, Logger: g.log, Inherited: g.inheritedPartitions,
 		StreamsSettings: g.streamsSettingsOf,
-		MemoryBytes:     g.cfg.Coordinators.PerPartition(g.cfg.MemoryBytes),
+		Pool:            g.pool,
 		MemoryRoom:      g.cfg.MemoryRoom,
 	})
 }

@@ -379,10 +379,12 @@ func (h *Replica) openReplica() error {
 	cfg.Machine, cfg.OnlyMachine = svc.Machine(), topic.Kind == metadata.KindCoordinator
 	_, cfg.CarriesPayloads = svc.(service.PayloadCarrier)
 	if err := h.restore(cfg); err != nil {
+		releaseMemory(svc)
 		return err
 	}
 	r, err := partition.Open(cfg)
 	if err != nil {
+		releaseMemory(svc)
 		return err
 	}
 	h.mu.Lock()
@@ -502,7 +504,15 @@ func (h *Replica) closeReplica() {
 	h.mu.Lock()
 	h.replica, h.service, h.serving = nil, nil, false
 	h.mu.Unlock()
+	releaseMemory(svc)
 	h.moved()
+}
+
+// releaseMemory tells a service whose state counts towards a pool that its replica is closed.
+func releaseMemory(svc service.Service) {
+	if charged, ok := svc.(interface{ ReleaseMemory() }); ok {
+		charged.ReleaseMemory()
+	}
 }
 
 // settingsOf are the topic's settings in effect on this broker; t is the topic as last known, in case it was deleted.

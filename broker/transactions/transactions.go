@@ -27,6 +27,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/calls"
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/group"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/broker/route"
@@ -64,6 +65,7 @@ type Transactions struct {
 	route     *route.Router
 	cfg       Config
 	log       hclog.Logger
+	pool      *pool.Replicated
 	registers calls.Batcher[registerRequest, txn.Registration]
 	marks     calls.Batcher[txn.Marker, struct{}]
 	first     firstBatches
@@ -78,19 +80,23 @@ var (
 
 // New returns Transactions, which are to be closed. Other brokers get answers from Serve on.
 func New(r *route.Router, cfg Config) *Transactions {
+	log := r.Logger.Named("transactions")
 	return &Transactions{
-		route: r, cfg: cfg, log: r.Logger.Named("transactions"),
+		route: r, cfg: cfg, log: log, pool: txn.NewPool(cfg.Coordinators.Hosted(cfg.MemoryBytes), log),
 		registers: calls.NewBatches(methodRegister, r.Peers, r.CallTimeout),
 		marks:     calls.NewBatches(methodMark, r.Peers, r.CallTimeout),
 	}
 }
+
+// TransactionPool returns the memory of the transactional IDs that this broker has replicas of.
+func (t *Transactions) TransactionPool() *pool.Replicated { return t.pool }
 
 // NewCoordinator makes the coordinator of one partition.
 func (t *Transactions) NewCoordinator(p service.Partition) (*txn.Coordinator, error) {
 	return txn.NewCoordinator(txn.Config{
 		Partition: p, Machine: txn.NewMachine(t.log), NewProducerID: t.cfg.NewProducerID, Mark: t.markFor(p),
 		Logger: t.log, Settings: t.cfg.Settings, Guard: t.cfg.Guard, ClockChecked: t.route.Synced,
-		Level: t.route.Metadata.Level, MemoryBytes: t.cfg.Coordinators.PerPartition(t.cfg.MemoryBytes),
+		Level: t.route.Metadata.Level, Pool: t.pool,
 		Internal: isReserved, Reserved: ofBrokers, MemoryRoom: t.cfg.MemoryRoom,
 	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/service"
 	"github.com/flotilla-log/flotilla/partition/wallclock"
 	"github.com/flotilla-log/flotilla/proto/feature"
@@ -74,6 +75,8 @@ type Config struct {
 	// MemoryBytes lowers Settings.StateBytesMax to what the broker's memory allows. It is called when a term begins,
 	// and may be nil.
 	MemoryBytes func() int64
+	// Pool is the memory that all coordinators of the broker share: see NewPool. It may be nil.
+	Pool *pool.Replicated
 	// MemoryRoom returns the bytes by which all state of the broker may still grow. It may be nil.
 	MemoryRoom func() int64
 	// Internal reports whether an ID is a broker's own. Such IDs serve all tenants, so no share limits them. nil: none is.

@@ -42,6 +42,7 @@ func NewCoordinator(cfg Config) (*Coordinator, error) {
 	c := &Coordinator{cfg: cfg, settings: cfg.Settings.withDefaults(), now: time.Now,
 		logger: cfg.Logger.With("partition", cfg.Partition.Name())}
 	c.Leadership = service.NewLeadership(cfg.Partition, c.begin)
+	c.follow()
 	cfg.Guard.Believe(c.now(), time.Now())
 	return c, nil
 }

@@ -29,7 +29,7 @@ type Machine struct {
 	bytes     int64                // of all producers, estimated
 	failed    error
 	observer  func(p *producer, actions []Action)
-	ledger    *pool.Ledger // of the running term, or nil
+	ledger    *pool.Ledger // or nil
 }
 
 // NewMachine returns a machine without transactional IDs.
@@ -141,7 +141,9 @@ func (m *Machine) Restore(b []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.producers, m.bytes, m.failed = producers, 0, nil
+	m.ledger.Clear()
 	for _, p := range producers {
+		m.ledger.Set(p.id, p.heap())
 		p.heard = time.Now()
 		m.bytes += p.bytes()
 	}

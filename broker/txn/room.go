@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/proto/feature"
@@ -24,13 +26,28 @@ const producerExtra = 128
 
 func (p *producer) heap() int64 { return p.bytes() + producerExtra }
 
+// NewPool returns the memory for the transactional IDs of all coordinators of a broker. size may be nil.
+func NewPool(size func() int64, logger hclog.Logger) *pool.Replicated {
+	return pool.NewReplicated(memoryPool, "reuse transactional IDs, shorten --transactional-id-expiration", size, logger)
+}
+
+// follow charges the state to the broker's pool while the coordinator does not lead.
+func (c *Coordinator) follow() { c.cfg.Machine.chargeTo(c.cfg.Pool.Follow(c.settings.StateBytesMax)) }
+
+// ReleaseMemory takes the state out of Config.Pool. It is called when the replica has closed.
+func (c *Coordinator) ReleaseMemory() { c.cfg.Machine.chargeTo(nil) }
+
 // newLedger returns the pool of a term.
 func (c *Coordinator) newLedger() *pool.Ledger {
 	limit := c.settings.StateBytesMax
 	if c.cfg.MemoryBytes != nil {
 		limit = min(limit, c.cfg.MemoryBytes())
 	}
-	l := pool.NewLedger(memoryPool, limit, 0, pool.NewWarning(c.logger, memoryPool))
+	shared := c.cfg.Pool
+	if shared == nil {
+		shared = NewPool(nil, c.logger)
+	}
+	l := shared.Lead(limit, 0)
 	l.Room = c.cfg.MemoryRoom
 	return l
 }
@@ -55,10 +72,11 @@ func (c *Coordinator) Waiting() (used, limit int64) {
 	return t.queue.Usage()
 }
 
-// chargeTo keeps a ledger up to date with all IDs. nil ends that.
+// chargeTo keeps a ledger up to date with all IDs, and closes the previous one. l may be nil.
 func (m *Machine) chargeTo(l *pool.Ledger) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.ledger.Close()
 	m.ledger = l
 	if l == nil {
 		return
@@ -75,7 +93,11 @@ func (t *term) reserve(ctx context.Context, ev Event) (release func(), err error
 	if internal := t.c.cfg.Internal; internal == nil || !internal(id) {
 		t.machine.view(id, func(p *producer) { need = growth(p, ev) })
 	}
-	return t.ledger.Reserve(ctx, id, need)
+	release, err = t.ledger.Reserve(ctx, id, need)
+	if _, registers := ev.(*Register); registers { // any other error is fatal to a producer, which reports its timeout
+		err = pool.Passing(err)
+	}
+	return release, err
 }
 
 // growth is what an event adds to the heap of a producer, which is nil for a new ID.

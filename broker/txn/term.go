@@ -94,7 +94,7 @@ func (c *Coordinator) begin(st *service.Term) (_ *term, end func()) {
 	t.Go(func() { t.timers.Run(t.Context(), t.expired) })
 	return t, func() {
 		t.machine.observe(nil)
-		t.machine.chargeTo(nil)
+		c.follow()
 	}
 }
 

@@ -2,17 +2,31 @@ package pool
 
 import (
 	"context"
-	"sync"
+	"errors"
+	"fmt"
+	"math"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
+// ErrFull is the cause of a Ledger's refusal. Such a refusal can last for days, so a listener should answer with an error
+// that its clients report.
+var ErrFull = errors.New("the coordinator's memory is full")
+
+// Passing removes the cause ErrFull from the refusal of a request that clients should retry.
+func Passing(err error) error {
+	if errors.Is(err, ErrFull) {
+		return api.Errorf(api.CodeStorageFull, "%v", err)
+	}
+	return err
+}
+
 // Ledger shares the memory of one partition's replicated state among tenants and users. The state consists of named
-// items, such as groups. A Ledger is safe for concurrent use. A nil Ledger ignores Set.
+// items, such as groups. A Ledger is safe for concurrent use. A nil Ledger ignores Set, Clear and Close.
 //
-// A replica must apply every command, so only the leader has a Ledger, and it reserves room before it proposes. The
-// limit is per partition, because only then does one broker see all that counts against it.
+// A replica must apply every command, so only the leader refuses, and it reserves room before it proposes. These rules
+// apply to the partition's limit, and to that of the broker's Replicated pool:
 //
 //  1. An item belongs to the tenant in its name. Its growth during the term counts for the last user who asked for
 //     room. Stored state names no user, so what a term inherits counts for its tenant alone.
@@ -24,12 +38,15 @@ type Ledger struct {
 	// Room is Total.StateRoom, or nil. When it is used up, only the reserve is left. It is set before any use.
 	Room func() int64
 
-	name         string
-	limit, least int64
-	warning      *Warning
+	pool    *Replicated // its mutex guards the rest
+	follows bool
+	items   map[string]*item // nil after Close
+	own     scope
+}
 
-	mu              sync.Mutex
-	items           map[string]*item
+// scope is a limit, and the sums of the items that count towards it. Each item counts as at least least bytes.
+type scope struct {
+	limit, least    int64
 	held, inherited Shares[struct{}] // by tenant
 	grown           map[user]int64
 }
@@ -48,27 +65,63 @@ func (it *item) charge() int64 { return max(it.peak, it.size+it.reserved) }
 
 // NewLedger returns a pool of limit bytes, in which each item counts as at least least bytes.
 func NewLedger(name string, limit, least int64, warning *Warning) *Ledger {
-	return &Ledger{name: name, limit: limit, least: least, warning: warning, items: map[string]*item{},
-		grown: map[user]int64{}}
+	alone := &Replicated{name: name, advice: "delete unused " + name, warning: warning, ledgers: map[*Ledger]struct{}{}}
+	return alone.Lead(limit, least)
 }
 
 // Ceiling returns what a Ledger can grow to with its reserve. A state machine's own limit must not be lower, or one
 // user could reach it for all.
 func Ceiling[N int | int64](limit N) N { return limit + limit/2 }
 
-// Usage includes the reservations.
+// Usage includes the reservations. Its limit is what the partition gets if all partitions grow alike.
 func (l *Ledger) Usage() Usage {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return Usage{l.name, l.held.Total(), l.limit}
+	l.pool.mu.Lock()
+	defer l.pool.mu.Unlock()
+	return Usage{l.pool.name, l.own.held.Total(), l.evenShare()}
+}
+
+func (l *Ledger) evenShare() int64 {
+	if l.pool.size == nil {
+		return l.own.limit
+	}
+	return min(l.own.limit, l.pool.size()/int64(max(len(l.pool.ledgers), 1)))
+}
+
+// Clear removes all items.
+func (l *Ledger) Clear() {
+	if l == nil {
+		return
+	}
+	l.pool.mu.Lock()
+	defer l.pool.mu.Unlock()
+	l.clear()
+}
+
+func (l *Ledger) clear() {
+	for _, it := range l.items {
+		l.count(it, -1)
+	}
+	clear(l.items)
+}
+
+// Close returns the Ledger's charges to its pool. Later calls charge nothing.
+func (l *Ledger) Close() {
+	if l == nil {
+		return
+	}
+	l.pool.mu.Lock()
+	defer l.pool.mu.Unlock()
+	l.clear()
+	l.items = nil
+	delete(l.pool.ledgers, l)
 }
 
 // Inherit records an item that is older than the Ledger.
 func (l *Ledger) Inherit(name string, size int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.pool.mu.Lock()
+	defer l.pool.mu.Unlock()
 	it := l.get(name)
-	it.size, it.inherited = size, max(size, l.least)
+	it.size, it.inherited = size, size
 	l.put(name, it)
 }
 
@@ -77,17 +130,23 @@ func (l *Ledger) Set(name string, size int64) {
 	if l == nil {
 		return
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.pool.mu.Lock()
+	defer l.pool.mu.Unlock()
 	it := l.get(name)
+	if it.size == size {
+		return
+	}
 	it.size = size
+	if l.follows {
+		it.peak, it.recent, it.inherited = size, size, size
+	}
 	l.put(name, it)
 }
 
 // Decay lowers each charge to the item's peak since the previous call.
 func (l *Ledger) Decay() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.pool.mu.Lock()
+	defer l.pool.mu.Unlock()
 	for name, stored := range l.items {
 		it := *stored
 		it.peak, it.recent = it.recent, 0
@@ -101,8 +160,8 @@ func (l *Ledger) Reserve(ctx context.Context, name string, bytes int64) (release
 	if bytes <= 0 {
 		return func() {}, nil
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.pool.mu.Lock()
+	defer l.pool.mu.Unlock()
 	before := l.get(name)
 	it := before
 	it.reserved += bytes
@@ -112,68 +171,98 @@ func (l *Ledger) Reserve(ctx context.Context, name string, bytes int64) (release
 		it.user.name = who
 	}
 	l.put(name, it)
-	if whose := l.exceeded(it.user, it.size == 0); grows && whose != "" {
-		l.put(name, before)
-		l.warning.Log("tenant", it.user.tenant.Name(), "user", tenancy.LoginName(it.user.name), "share", whose)
-		return nil, api.Errorf(api.CodeStorageFull, "%q: the %s has used up its share of the coordinator's memory for %s",
-			name, whose, l.name)
+	for s, room := range l.scopes {
+		// An item may grow to the least size, which it is charged already.
+		if !grows || before.peak > 0 && it.recent <= s.least {
+			continue
+		}
+		if whose := s.exceeded(it.user, it.size == 0, room); whose != "" {
+			l.put(name, before)
+			l.pool.warning.Log("tenant", it.user.tenant.Name(), "user", tenancy.LoginName(it.user.name), "share", whose)
+			message := fmt.Sprintf("%q: %s", name, l.pool.refuse(s, whose, room))
+			return nil, &api.Error{Code: api.CodeStorageFull, Message: message, Cause: ErrFull}
+		}
 	}
 	return func() { l.release(name, bytes) }, nil
 }
 
 func (l *Ledger) release(name string, bytes int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.pool.mu.Lock()
+	defer l.pool.mu.Unlock()
 	it := l.get(name)
 	it.reserved -= bytes
 	l.put(name, it)
 }
 
+// scopes visits the limits that apply, each with the bytes by which the broker's budget lets it grow.
+func (l *Ledger) scopes(yield func(*scope, int64) bool) {
+	room := int64(math.MaxInt64)
+	if l.Room != nil {
+		room = l.Room()
+	}
+	if l.pool.size == nil {
+		yield(&l.own, room)
+		return
+	}
+	l.pool.all.limit = l.pool.size()
+	if yield(&l.pool.all, room) {
+		yield(&l.own, math.MaxInt64)
+	}
+}
+
 // exceeded returns who has more than its share: "user", "tenant" or "".
-func (l *Ledger) exceeded(u user, creates bool) string {
-	limit, usable, reserve := l.limit, l.limit, l.limit/2
+func (s *scope) exceeded(u user, creates bool, room int64) string {
+	limit, usable, reserve := s.limit, s.limit, s.limit/2
 	if creates {
 		usable, reserve = limit-limit/8, reserve/2
 	}
-	total, tenant := l.held.Total(), l.held.OfTenant(u.tenant)
-	if l.Room != nil {
-		usable = total + min(usable-total, l.Room())
-	}
+	total, tenant := s.held.Total(), s.held.OfTenant(u.tenant)
+	usable = total + min(usable-total, room)
 	free := max(usable-total, reserve/2-tenant) // a small tenant does not depend on what the others leave
 	switch {
-	case l.grown[u] > max(UserFactor*free, reserve/8):
+	case s.grown[u] > max(UserFactor*free, reserve/8):
 		return "user"
-	case tenant > max(l.shareOf(u.tenant), l.inherited.OfTenant(u.tenant))+reserve/2,
-		total > max(limit, l.inherited.Total())+reserve:
+	case tenant > max(s.shareOf(u.tenant), s.inherited.OfTenant(u.tenant))+reserve/2,
+		total > max(limit, s.inherited.Total())+reserve:
 		return "tenant"
 	}
 	return ""
 }
 
 // shareOf returns what a tenant may hold of the room that the others leave.
-func (l *Ledger) shareOf(k tenancy.Key) int64 {
-	others := l.held.Total() - l.held.OfTenant(k)
-	return (l.limit - others) / (TenantFactor + 1) * TenantFactor
+func (s *scope) shareOf(k tenancy.Key) int64 {
+	others := s.held.Total() - s.held.OfTenant(k)
+	return (s.limit - others) / (TenantFactor + 1) * TenantFactor
 }
 
 // HasRoom reports whether a tenant can add bytes that are spread over its items. They must fit in its share, or in the
 // part of the reserve that its new items get. It reserves nothing.
 func (l *Ledger) HasRoom(k tenancy.Key, bytes int64) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	total, tenant, reserve := l.held.Total()+bytes, l.held.OfTenant(k)+bytes, l.limit/4
-	inReserve := tenant <= reserve/2 && total <= l.limit+reserve
-	inTotal := l.Room == nil || bytes+tenant/UserFactor <= l.Room()
-	return bytes <= 0 || tenant <= l.shareOf(k) && inTotal || inReserve
+	l.pool.mu.Lock()
+	defer l.pool.mu.Unlock()
+	for s, room := range l.scopes {
+		if bytes > 0 && !s.hasRoom(k, bytes, room) {
+			return false
+		}
+	}
+	return true
+}
+
+func (s *scope) hasRoom(k tenancy.Key, bytes, room int64) bool {
+	total, tenant, reserve := s.held.Total()+bytes, s.held.OfTenant(k)+bytes, s.limit/4
+	inReserve := tenant <= reserve/2 && total <= s.limit+reserve
+	inTotal := bytes+tenant/UserFactor <= room
+	return tenant <= s.shareOf(k) && inTotal || inReserve
 }
 
 // Crowds reports whether an item belongs to a large holder: its user has grown by an eighth of the limit, or its tenant
 // has inherited a quarter. The latter holds for every inherited item of the tenant, whichever user created it.
 func (l *Ledger) Crowds(name string) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.pool.mu.Lock()
+	defer l.pool.mu.Unlock()
 	it := l.get(name)
-	return l.grown[it.user] > l.limit/8 || it.inherited > 0 && l.inherited.OfTenant(it.user.tenant) > l.limit/4
+	limit := l.evenShare()
+	return l.own.grown[it.user] > limit/8 || it.inherited > 0 && l.own.inherited.OfTenant(it.user.tenant) > limit/4
 }
 
 func (l *Ledger) get(name string) item {
@@ -189,11 +278,11 @@ func (l *Ledger) put(name string, it item) {
 	if stored != nil {
 		l.count(stored, -1)
 	}
-	if it.size+it.reserved == 0 {
+	if it.size+it.reserved <= 0 || l.items == nil {
 		delete(l.items, name)
 		return
 	}
-	it.recent = max(it.recent, it.size, l.least)
+	it.recent = max(it.recent, it.size)
 	it.peak = max(it.peak, it.recent)
 	it.inherited = min(it.inherited, it.peak)
 	if stored == nil {
@@ -205,10 +294,22 @@ func (l *Ledger) put(name string, it item) {
 }
 
 func (l *Ledger) count(it *item, sign int64) {
+	l.own.count(it, sign)
+	l.pool.all.count(it, sign)
+}
+
+func (s *scope) count(it *item, sign int64) {
+	if s.grown == nil {
+		s.grown = map[user]int64{}
+	}
+	charge, inherited := max(it.charge(), s.least), it.inherited
+	if inherited > 0 {
+		inherited = max(inherited, s.least)
+	}
 	h := Holder[struct{}]{Tenant: it.user.tenant}
-	l.held.Add(h, sign*it.charge())
-	l.inherited.Add(h, sign*it.inherited)
-	addTo(l.grown, it.user, sign*(it.charge()-it.inherited))
+	s.held.Add(h, sign*charge)
+	s.inherited.Add(h, sign*inherited)
+	addTo(s.grown, it.user, sign*(charge-inherited))
 }
 
 type userKey struct{}

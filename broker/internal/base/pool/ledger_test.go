@@ -42,7 +42,7 @@ func fill(l *Ledger, k tenancy.Key, user string) (bytes int64) {
 
 // failOver returns the Ledger of the next leader.
 func failOver(l *Ledger) *Ledger {
-	next := NewLedger(l.name, l.limit, l.least, nil)
+	next := NewLedger(l.pool.name, l.own.limit, l.own.least, nil)
 	for name, it := range l.items {
 		next.Inherit(name, it.size)
 	}
@@ -123,7 +123,7 @@ func TestReservationsCountUntilReleased(t *testing.T) {
 	for _, release := range releases {
 		release()
 	}
-	if l.Usage().Used != 0 || len(l.items)+len(l.grown) > 0 {
+	if l.Usage().Used != 0 || len(l.items)+len(l.own.grown) > 0 {
 		t.Errorf("%+v remains", l)
 	}
 }

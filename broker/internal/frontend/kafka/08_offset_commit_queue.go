@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"errors"
 	"math"
 	"slices"
 	"sync"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/calloption"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 )
 
 // A consumer that commits asynchronously sends its next commit before the last one has its answer. If each waited for a
@@ -159,7 +161,7 @@ func dependsOnOffsets(err error) bool {
 	case api.CodeStaleMemberEpoch, api.CodePolicyViolation, api.CodeInvalidRequest, api.CodeMessageTooLarge:
 		return true
 	}
-	return partitionOf(err) != nil
+	return partitionOf(err) != nil || errors.Is(err, pool.ErrFull)
 }
 
 // mergedOffsets has the last offset of each partition.

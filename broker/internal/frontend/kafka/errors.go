@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 )
 
 // Kafka's error codes, as far as they are used here.
@@ -225,6 +226,8 @@ func codeOf(err error, f family) int16 {
 	var e *api.Error
 	code := api.CodeInternal
 	switch {
+	case errors.Is(err, pool.ErrFull): // clients retry the codes of CodeStorageFull forever, and report nothing
+		code = api.CodePolicyViolation
 	case errors.As(err, &e):
 		code = e.Code
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
