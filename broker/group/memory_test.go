@@ -66,6 +66,11 @@ func worstShapes() map[string]func(id string) []Event {
 		"one offset": commit(1, 1), "many topics": commit(15, 1), "many partitions": commit(1, 57),
 		"consumer protocol": assignment(false), "share group": assignment(true), "transactions": transactions,
 		"streams group": largeApplication,
+		"one text": func(id string) []Event {
+			offsets := offsetsIn(1, 294)
+			offsets[0].Metadata = "m"
+			return []Event{&Commit{Group: id, Generation: -1, Offsets: offsets}}
+		},
 		"removed offsets": func(id string) []Event {
 			removed := offsetsIn(1, 500)[1:]
 			for i := range removed {
@@ -208,5 +213,26 @@ func TestGroupsBeyondTheLimitKeepRebalancing(t *testing.T) {
 		if used, limit := leader.Memory(); limit != 64<<10 || used < 200<<10 || used > 210<<10 {
 			t.Errorf("%d of %d bytes are used", used, limit)
 		}
+	})
+}
+
+// A broker with a limit of 2 GiB has about 10,000 bytes for each of 20,000 groups.
+func TestAbandonedGroupsAreCompact(t *testing.T) {
+	const groups, bytesMax = 300, 5600
+	pooltest.CheckCharge(t, func() (any, int64) {
+		m, shared := NewMachine(nil), NewPool(nil, nil)
+		m.chargeTo(shared.Follow(1 << 30))
+		for i := range groups {
+			commit := &Commit{Group: fmt.Sprintf("%036d", i), Generation: -1, Offsets: offsetsIn(1, 100)}
+			m.Apply(EncodeCommand(Limits{}, commit), time.Now(), 1)
+		}
+		used := shared.Usage().Used
+		if err := m.Restore(must[[]byte](t)(m.Checkpoint())); err != nil {
+			t.Fatal(err)
+		}
+		if restored := shared.Usage().Used; used > groups*bytesMax || restored != used {
+			t.Errorf("a group is charged %d bytes, and %d after a restore", used/groups, restored/groups)
+		}
+		return m, used
 	})
 }

@@ -5,7 +5,9 @@
 //	groups.go  what members ask their coordinator for
 //	admin.go   for operators
 //	reset.go   where the offsets of a group go when an operator resets them
-//	lag.go     how far groups are behind
+//	lag.go     how far one group is behind
+//	sample.go  how far all groups are behind, for the metrics
+//	ages.go    how old the records at many offsets are
 //	readers.go which groups read a topic
 //	streams.go streams groups
 //	calls.go   what brokers ask one another for all that
@@ -25,7 +27,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/group"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/metadata"
-	"github.com/flotilla-log/flotilla/broker/metrics"
 	"github.com/flotilla-log/flotilla/broker/route"
 	"github.com/flotilla-log/flotilla/broker/service"
 	"github.com/flotilla-log/flotilla/partition/wallclock"
@@ -62,8 +63,8 @@ type Groups struct {
 	cfg   Config
 	log   hclog.Logger
 	pool  *pool.Replicated
-	// lastLags is a copy of the last result of Lags.
-	lastLags atomic.Pointer[[]metrics.Lag]
+	// lastSample is what the next call of Lags builds on.
+	lastSample atomic.Pointer[lagMemory]
 }
 
 var (

@@ -2,12 +2,10 @@ package groups
 
 import (
 	"cmp"
-	"context"
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/coordinators"
-	"github.com/flotilla-log/flotilla/broker/metrics"
 )
 
 // A coordinator knows only the partitions that a group has committed or is assigned. The other partitions of the
@@ -38,36 +36,4 @@ func (g *Groups) withUncommitted(offsets []api.GroupOffset) []api.GroupOffset {
 		return cmp.Or(cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
 	})
 	return slices.CompactFunc(all, func(x, y api.GroupOffset) bool { return x.TopicPartition == y.TopicPartition })
-}
-
-// addUncommitted adds the uncommitted partitions to sums of lag. known has the entries of each sum, in order. Each
-// topic is measured once, so the memory does not grow with the product of groups and partitions.
-func (g *Groups) addUncommitted(ctx context.Context, sums []metrics.Lag, known [][]api.GroupOffset) {
-	s := g.route.Metadata.Latest()
-	var partlyRead []api.GroupOffset
-	for i, sum := range sums {
-		if t := s.Topic(sum.Topic); t != nil && len(known[i]) < len(t.Partitions) {
-			partlyRead = append(partlyRead, known[i][0])
-		}
-	}
-	blanks := g.blankOffsets(partlyRead)
-	if len(blanks) == 0 {
-		return
-	}
-	g.fillLag(ctx, blanks)
-	unread := map[string][]api.GroupOffset{}
-	for _, o := range blanks {
-		if o.Lag > 0 {
-			unread[o.Topic] = append(unread[o.Topic], o)
-		}
-	}
-	byPartition := func(o api.GroupOffset, partition int32) int { return cmp.Compare(o.Partition, partition) }
-	for i := range sums {
-		for _, o := range unread[sums[i].Topic] {
-			if _, found := slices.BinarySearchFunc(known[i], o.Partition, byPartition); !found {
-				sums[i].Records += o.Lag
-				sums[i].Time = max(sums[i].Time, o.LagTime)
-			}
-		}
-	}
 }

@@ -77,7 +77,7 @@ func (r remembered) newest(step, n int) []int64 {
 // ring has the point of step n at n modulo its length.
 type ring [api.HistoryPoints]float32
 
-// Lag is how far a group is behind in a topic.
+// Lag is how far a group is behind in a topic. Records and Time are negative if they are unknown.
 type Lag struct {
 	Group, Topic string
 	Records      int64
@@ -167,8 +167,8 @@ func (h *history) putLags(lags []Lag, seconds float64) {
 		here[records], here[age], here[commits] = true, true, true
 		h.lags[commits] = l
 		h.putCommits(commits, before[commits], l, seconds)
-		h.put(records, float64(l.Records))
-		h.put(age, float64(l.Time.Milliseconds()))
+		h.putSigned(records, float64(l.Records))
+		h.putSigned(age, float64(l.Time.Milliseconds()))
 	}
 	for key := range h.rings {
 		if key.kind == api.ResourceGroup && !here[key] {
@@ -177,12 +177,15 @@ func (h *history) putLags(lags []Lag, seconds float64) {
 	}
 }
 
-func (h *history) put(key seriesKey, v float64) {
+func (h *history) put(key seriesKey, v float64) { h.putSigned(key, max(v, 0)) }
+
+// putSigned records a negative value as unknown.
+func (h *history) putSigned(key seriesKey, v float64) {
 	r, known := h.rings[key]
 	if !known {
 		r.begun = h.steps
 	}
-	r.set(h.steps, max(v, 0))
+	r.set(h.steps, max(v, unknown))
 	h.rings[key] = r
 }
 

@@ -31,6 +31,9 @@ func TestUnknownIsNotZero(t *testing.T) {
 	if got := step(Lag{Group: "new", Records: 510}); len(got) != 1 || !slices.Equal(got["new"], []int64{500, 510}) {
 		t.Errorf("%v", got)
 	}
+	if got := step(Lag{Group: "new", Records: -1}); !slices.Equal(got["new"], []int64{500, 510, unknown}) {
+		t.Errorf("%v", got)
+	}
 }
 
 // A step is never exactly as long as planned, so a steady rate is measured a little above or below its value.

@@ -61,6 +61,7 @@ func describeAll(t *testing.T) []described {
 	s.LookAtMirrors(nil, nil)
 	s.LookAtSecrets(nil)
 	s.MemoryPressure()
+	s.LookAtRefusals("groups", func() int64 { return 0 })
 	s.LookAtBacklogs(nil)
 	s.LookAtMQTT(nil)
 	s.LookAtPulsar(nil, nil)

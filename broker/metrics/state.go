@@ -324,8 +324,12 @@ func (c *stateCollector) cluster(e emitter, s State) {
 	}
 	e.gauge(descMembers, float64(s.GroupMembers))
 	for _, l := range s.Lags {
-		e.gauge(descGroupLag, float64(l.Records), l.Group, l.Topic)
-		e.gauge(descGroupTime, l.Time.Seconds(), l.Group, l.Topic)
+		if l.Records >= 0 {
+			e.gauge(descGroupLag, float64(l.Records), l.Group, l.Topic)
+		}
+		if l.Time >= 0 {
+			e.gauge(descGroupTime, l.Time.Seconds(), l.Group, l.Topic)
+		}
 	}
 	e.gauge(descCoordinates, float64(s.GroupPartitions))
 }

@@ -101,6 +101,12 @@ groups:
         annotations:
           summary: "group {{ $labels.consumergroup }} is {{ $value | humanizeDuration }} behind in topic {{ $labels.topic }}"
           runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillagroupbehind
+      - alert: FlotillaCoordinatorFull
+        expr: increase(flotilla_coordinator_memory_refusals_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has no memory for more {{ $labels.pool }}: remove unused ones, or raise --memory-limit"
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillacoordinatorfull
       - alert: FlotillaBacklogOld
         # A table's backlog waits for the next commit, and on a mirror for the promotion.
         expr: >-

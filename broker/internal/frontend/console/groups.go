@@ -34,10 +34,10 @@ type trend struct {
 const keepsUp = 10 * time.Second
 
 func trendOf(lag []int64, behind time.Duration) trend {
-	if len(lag) < 4 || last(lag) == 0 {
+	if len(lag) < 4 || last(lag) <= 0 {
 		return trend{}
 	}
-	if behind < keepsUp {
+	if behind >= 0 && behind < keepsUp {
 		return trend{"keeping up", false}
 	}
 	now := last(lag)
@@ -88,7 +88,7 @@ func groupRows(all []api.GroupSummary, byGroup map[string]history) []groupRow {
 		}
 		rows[i].Trend = trendOf(lag, rows[i].Time)
 		if len(h) == 0 {
-			rows[i].Lag, rows[i].Time = -1, -1 // it is new, or has committed nothing
+			rows[i].Lag, rows[i].Time = -1, -1 // it is new, has committed nothing, or is not sampled
 		}
 	}
 	// Who is furthest behind comes first.
@@ -138,12 +138,12 @@ func groupPage(q *request) (any, string, error) {
 	stuck, blocked := map[string]*trouble{}, blockersOf(q, d.Offsets)
 	v.Stuck = blocked.troubles(d.Offsets)
 	for _, o := range d.Offsets {
-		v.Lag, v.Time = v.Lag+max(o.Lag, 0), max(v.Time, o.LagTime.Truncate(time.Millisecond))
+		v.Lag, v.Time = overview.Add(v.Lag, o.Lag), overview.Larger(v.Time, o.LagTime.Truncate(time.Millisecond))
 		m := byMember[o.MemberID]
 		if m == nil {
 			continue
 		}
-		m.Lag, m.Time = m.Lag+max(o.Lag, 0), max(m.Time, o.LagTime)
+		m.Lag, m.Time = overview.Add(m.Lag, o.Lag), overview.Larger(m.Time, o.LagTime)
 		quiet := overview.QuietFor(&m.GroupMember, &o, time.Now())
 		if _, waits := blocked.at(&o); waits || quiet < overview.StuckAfter {
 			continue

@@ -149,3 +149,31 @@ func TestFiguresOfKnownTraffic(t *testing.T) {
 		}
 	}
 }
+
+// unmeasured has a group that has read one partition, while the leader of another does not answer.
+type unmeasured struct{ metered }
+
+func (unmeasured) DescribeGroup(context.Context, string) (api.GroupDescription, error) {
+	return api.GroupDescription{Group: "t", Members: []api.GroupMember{{MemberID: "a"}},
+		Offsets: []api.GroupOffset{{MemberID: "a"}, {MemberID: "a", Lag: -1, LagTime: api.LagTimeUnknown}}}, nil
+}
+
+func (unmeasured) History(context.Context, api.HistoryRequest) ([]api.Series, error) {
+	points := []int64{0, 0, 0, -1}
+	return []api.Series{{Name: "t", Measure: api.Lag, Points: points}, {Name: "t", Measure: api.LagTime, Points: points}},
+		nil
+}
+
+func TestUnknownLagIsNotZero(t *testing.T) {
+	markup := regexp.MustCompile(`(<[^>]*>|\s)+`)
+	for figure, name := range map[string]string{" t – – ": "groups", " lag unknown ": "group", " a – – ": "group"} {
+		p := pages[slices.IndexFunc(pages, func(p page) bool { return p.template == name })]
+		q := &request{Request: httptest.NewRequest(http.MethodGet, "/?name=t", nil), broker: unmeasured{newMetered()},
+			who: api.Anonymous}
+		data, _, err := p.look(q)
+		_, body := new(Console).render(q, p, data, err)
+		if text := markup.ReplaceAllString(string(body), " "); !strings.Contains(text, figure) {
+			t.Errorf("the page %s lacks %q:\n%s", name, figure, text)
+		}
+	}
+}

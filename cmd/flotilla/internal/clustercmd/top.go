@@ -135,6 +135,17 @@ func (t *TrafficJSON) add(measure string, n int64) {
 	}
 }
 
+// combineLag returns both, unless a or b is unknown (negative). The other is then a lower bound, if it is above 0.
+func combineLag(a, b, both int64) int64 {
+	switch {
+	case min(a, b) >= 0:
+		return both
+	case max(a, b) > 0:
+		return max(a, b)
+	}
+	return -1
+}
+
 func lookAround(ctx context.Context, admin *client.Admin, rows int) (*TopJSON, error) {
 	var st client.ClusterStatus
 	var brokers, topics, groups []client.Series
@@ -182,9 +193,9 @@ func lookAround(ctx context.Context, admin *client.Admin, rows int) (*TopJSON, e
 			byGroup[s.Name] = &TopGroup{Group: s.Name}
 		}
 		if one := byGroup[s.Name]; s.Measure == "lag" {
-			one.Lag += newest(s)
+			one.Lag = combineLag(one.Lag, newest(s), one.Lag+newest(s))
 		} else {
-			one.LagTimeMs = max(one.LagTimeMs, newest(s))
+			one.LagTimeMs = combineLag(one.LagTimeMs, newest(s), max(one.LagTimeMs, newest(s)))
 		}
 	}
 	t.Groups = first(byGroup, rows, func(x, y *TopGroup) int {
@@ -256,7 +267,11 @@ func (t *TopJSON) Write(w io.Writer) {
 		fmt.Fprintln(w)
 		groups := cli.NewTable("GROUP", "BEHIND", "RECORDS")
 		for _, one := range t.Groups {
-			groups.Row(one.Group, cli.LagTime(one.LagTimeMs), humanize.Comma(one.Lag))
+			lag := "-"
+			if one.Lag >= 0 {
+				lag = humanize.Comma(one.Lag)
+			}
+			groups.Row(one.Group, cli.LagTime(one.LagTimeMs), lag)
 		}
 		groups.Write(w)
 	}

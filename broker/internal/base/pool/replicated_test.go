@@ -1,0 +1,56 @@
+package pool
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
+)
+
+func newReplicated() *Replicated {
+	return NewReplicated("groups", "delete some", func() int64 { return ledgerLimit }, hclog.NewNullLogger())
+}
+
+func TestPartitionsShareTheBrokersPool(t *testing.T) {
+	p := newReplicated()
+	first, second, follower := p.Lead(1<<30, 1000), p.Lead(1<<30, 1000), p.Follow(1<<30)
+	follower.Set("led elsewhere", ledgerLimit)
+	follower.Set("led elsewhere", ledgerLimit/2)
+	if got := fill(first, tenancy.Default, "noisy"); got != ledgerLimit/2*7/8 {
+		t.Errorf("one partition got %d bytes", got)
+	}
+	if grow(second, "noisy", "more", step) || !grow(second, "quiet", "quiet", step) {
+		t.Error("a user's share is not that of all partitions")
+	}
+	follower.Close()
+	release, err := second.Reserve(t.Context(), "large", ledgerLimit/4)
+	if err != nil {
+		t.Fatal(err)
+	}
+	first.Close()
+	second.Close()
+	release()
+	first.Set("late", step)
+	if used := p.Usage().Used; used != 0 || len(p.ledgers)+len(p.all.grown) > 0 {
+		t.Errorf("closed ledgers leave %d bytes, and %v", used, p.all.grown)
+	}
+}
+
+func TestRefusalNamesItsLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for limit, want := range map[int64]string{ledgerLimit / 4: "partition's memory", 1 << 30: "--memory-limit"} {
+			p := newReplicated()
+			before := p.Refusal()
+			fill(p.Lead(limit, 0), tenancy.Default, "user")
+			during := p.Refusal()
+			time.Sleep(2 * refusalShownFor)
+			if before != "" || !strings.Contains(during, want) || p.Refusal() != "" || p.Refusals() != 2 {
+				t.Errorf("%d refusals show as %q, %q and %q", p.Refusals(), before, during, p.Refusal())
+			}
+		}
+	})
+}
