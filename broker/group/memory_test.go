@@ -2,6 +2,7 @@ package group
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -210,6 +211,11 @@ func TestGroupsBeyondTheLimitKeepRebalancing(t *testing.T) {
 		}
 		_, err := join(leader, "another")
 		wantCode(t, err, api.CodeStorageFull)
+		_, inTransaction := must[*term](t)(leader.lead()).reserve(ctx, &TxnCommit{Group: "g", Offsets: offsetsIn(1, 500)})
+		wantCode(t, inTransaction, api.CodeStorageFull)
+		if !errors.Is(err, pool.ErrFull) || errors.Is(inTransaction, pool.ErrFull) {
+			t.Error("clients must report a refused join, and retry a refusal in a transaction")
+		}
 		if used, limit := leader.Memory(); limit != 64<<10 || used < 200<<10 || used > 210<<10 {
 			t.Errorf("%d of %d bytes are used", used, limit)
 		}

@@ -37,3 +37,15 @@ func TestNoValueMakesAMetricPanic(t *testing.T) {
 		}
 	}
 }
+
+func TestUnknownLagHasNoSeries(t *testing.T) {
+	s := New("any")
+	s.Look(fixedSource{Lags: []Lag{{Group: "counted", Records: 4, Time: -1}, {Group: "unknown", Records: -1, Time: -1}}})
+	var text strings.Builder
+	if err := s.WriteText(&text); err != nil {
+		t.Fatal(err)
+	}
+	if n := strings.Count(text.String(), "{consumergroup="); n != 1 {
+		t.Errorf("one figure is known, and there are %d series", n)
+	}
+}

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"testing"
@@ -56,6 +57,9 @@ func TestOneUserCannotFillCoordinator(t *testing.T) {
 		wantCode(t, err, api.CodeStorageFull)
 		if _, err := start("noisy", "internal"); err != nil {
 			t.Error(err)
+		}
+		if !errors.Is(err, pool.ErrFull) {
+			t.Errorf("clients would retry a new ID forever: %v", err)
 		}
 		var idle []api.TransactionRef
 		for _, id := range []string{"quiet", tenancy.NewKey("other").Qualify("quiet")} {
