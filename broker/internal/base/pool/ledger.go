@@ -10,7 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 )
 
-// ErrFull is the cause of a Ledger's refusal. Such a refusal can last for days, so a listener should answer with an error
+// ErrFull is the cause of a Ledger's refusal. Such a refusal can last for days, so a listener needs an error
 // that its clients report.
 var ErrFull = errors.New("the coordinator's memory is full")
 

@@ -78,7 +78,7 @@ func (p *Replicated) Refusals() int64 {
 	return p.refusals
 }
 
-// Refusal names the limit that has refused a request in the last five minutes, and the way out. It is empty if none has.
+// Refusal names the limit that has refused a request in the last five minutes, if any, and the way out.
 func (p *Replicated) Refusal() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
