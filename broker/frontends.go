@@ -41,7 +41,7 @@ func (b *Broker) serve(context.Context) error {
 			Logger: b.log.Named(p.Name), OnRequest: b.metrics.Requests(p.Name), Plan: b.plan(), Batching: batching,
 			Memory: memory, Unauthenticated: unauthenticated, Proxies: b.cfg.TrustedProxies, Protect: b.protection(l),
 			ConnectTenant: b.tenantLimits.Connect, Refused: b.audit.Refused, RefusedConnection: b.audit.RefusedConnection,
-			Buffers: b.buffers,
+			Buffers: b.buffers, OpenFiles: b.descriptors.Limit(),
 		})
 		flags, err := b.cfg.flagsOf(p)
 		if err == nil {

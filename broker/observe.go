@@ -34,7 +34,7 @@ func (b *Broker) Observe() metrics.State {
 
 func (b *Broker) observe() metrics.State {
 	s := metrics.State{DiskFree: -1, DiskReserve: max(b.cfg.DiskReserve, 0), Groups: map[string]int{},
-		Connections: map[string]int{}}
+		Connections: map[string]int{}, RefusedConnections: map[string]int64{}}
 	s.Ready = isClosed(b.ready)
 	s.SegmentBuffers = b.files.BufferedBytes()
 	s.FollowerCommits = b.transport.FollowerCommits()
@@ -48,6 +48,7 @@ func (b *Broker) observe() metrics.State {
 	s.Connections[metrics.ListenerPeer] = b.transport.Connections()
 	for p, server := range b.fronts {
 		s.Connections[p.Name] = server.Conns.Len()
+		s.RefusedConnections[p.Name] = server.Conns.Refused()
 	}
 	return s
 }

@@ -49,6 +49,9 @@ func openFilesLimit() uint64 {
 	return uint64(l.Cur) //nolint:unconvert // it is signed on some systems
 }
 
+// Limit is how many descriptors the process may have, or 0 if that is unknown.
+func (d *Descriptors) Limit() uint64 { return d.limit() }
+
 // Greet warns of a limit that few replicas reach.
 func (d *Descriptors) Greet() {
 	if n := d.limit(); n > 0 && n < fewDescriptors {

@@ -47,6 +47,7 @@ type State struct {
 	ScrubDone, ScrubTotal         int64     // bytes of the pass under way
 	ScrubbedAt                    time.Time // when the last whole pass ended
 	Connections                   map[string]int
+	RefusedConnections            map[string]int64
 	Groups                        map[string]int // coordinated here, by state
 	GroupMembers, GroupPartitions int            // members of those; coordinator partitions led here
 	Lags                          []Lag          // of those
@@ -175,6 +176,7 @@ var (
 	descScrubbed   = desc("scrub_last_completed_timestamp_seconds",
 		"Completion time of the last scrub pass; 0 if none has completed since startup.")
 	descConns    = desc("connections", "Open connections by listener.", "listener")
+	descRefused  = desc("connections_refused_total", "Connections refused at a limit or a share of it.", "listener")
 	descGroups   = desc("groups", "Consumer groups coordinated here, by state.", "state")
 	descMembers  = desc("group_members", "Members of consumer groups coordinated by this broker.")
 	descGroupLag = desc("consumergroup_lag", "Consumer group lag in records, by topic.",
@@ -366,5 +368,8 @@ func (c *stateCollector) resources(e emitter, s State) {
 	e.gauge(descScrubbed, at)
 	for listener, n := range s.Connections {
 		e.gauge(descConns, float64(n), listener)
+	}
+	for listener, n := range s.RefusedConnections {
+		e.ch <- prometheus.MustNewConstMetric(descRefused, prometheus.CounterValue, float64(n), listener)
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/server/preauth"
-	"github.com/flotilla-log/flotilla/broker/internal/server/readiness"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/rate"
 	"github.com/flotilla-log/flotilla/proto/tlsio"
@@ -31,6 +30,9 @@ type Conns struct {
 	connectTenant   func(tenancy.Key) (release func(), err error)
 	refused         func(who api.Caller, on []string, why error) // may be nil
 	recent          recentClients
+	refusals        connRefusals
+	// remedy tells operators how to raise the limit. If it is empty, connections beyond the limit wait without end.
+	remedy string
 }
 
 // NewConns returns an empty set with room for limit connections.
@@ -38,8 +40,11 @@ func NewConns(limit int, unauthenticated *preauth.Limiter) *Conns {
 	return &Conns{slots: make(chan struct{}, limit), unauthenticated: unauthenticated}
 }
 
-// SetLimit replaces the limit. It is for a protocol's Start, before any connection is accepted.
-func (cs *Conns) SetLimit(limit int) { cs.slots = make(chan struct{}, limit) }
+// SetLimit replaces the limit by that of a flag. It is for a protocol's Start, before any connection is accepted.
+func (cs *Conns) SetLimit(limit int, flag string) {
+	cs.slots = make(chan struct{}, limit)
+	cs.remedy = "raise --" + flag
+}
 
 // Len is the number of open connections.
 func (cs *Conns) Len() int { return len(cs.slots) }
@@ -52,12 +57,12 @@ func (cs *Conns) Find(remote net.Addr) *Conn {
 	return c
 }
 
-// Listener adds the connections of l to the set. While the set is full, Accept waits.
+// Listener adds the connections of l to the set. Accept returns none while the set is full.
 func (cs *Conns) Listener(l net.Listener) net.Listener { return cs.namedListener("", l) }
 
 func (cs *Conns) namedListener(name string, l net.Listener) net.Listener {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &limitedListener{l, name, cs, ctx.Done(), cancel}
+	return &limitedListener{Listener: l, name: name, conns: cs, closed: ctx.Done(), cancel: cancel}
 }
 
 type limitedListener struct {
@@ -66,21 +71,14 @@ type limitedListener struct {
 	conns  *Conns
 	closed <-chan struct{}
 	cancel func()
+	// fullSince is nil if the last connection found a free slot at once.
+	fullSince atomic.Pointer[time.Time]
 }
 
 func (l *limitedListener) Accept() (net.Conn, error) {
-	nc, err := l.acceptWithinMemory()
+	nc, err := l.acceptWithinLimit()
 	if err != nil {
 		return nil, err
-	}
-	if l.conns.Len() == cap(l.conns.slots) {
-		l.conns.warning.Log()
-	}
-	select {
-	case l.conns.slots <- struct{}{}:
-	case <-l.closed:
-		_ = nc.Close()
-		return nil, net.ErrClosed
 	}
 	c := &Conn{Conn: nc, conns: l.conns, remote: nc.RemoteAddr()}
 	c.client.number, c.client.since = lastNumber.Add(1), time.Now()
@@ -105,7 +103,7 @@ func (l *limitedListener) acceptWithinMemory() (net.Conn, error) {
 			return nc, err
 		}
 		l.conns.broker.warning.Log("listener", l.name)
-		readiness.Reset(nc)
+		l.conns.refuse(nc, l.conns.Len(), raiseMemory)
 	}
 }
 
@@ -141,7 +139,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 	}
 	n, err := c.Conn.Read(b)
 	c.client.traffic.Add(rate.PublishedBytes, n)
-	c.footprint.unanswered.Add(int64(n))
+	c.noteRead(n)
 	if !c.known.Load() {
 		c.pending.Received(n)
 	}

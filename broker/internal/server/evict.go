@@ -27,6 +27,7 @@ const (
 type transfer struct {
 	share        *Budget
 	conn         io.Closer
+	reclaim      func() // replaces the closing of conn: see Reclaim
 	began        time.Time
 	allowed, age time.Duration // age is valid only during the checks
 	evicted      bool
@@ -82,7 +83,17 @@ func (r *evictionRun) add() {
 // Evict closes conn if others wait for the Budget at any time from after on, unless stop was called before. No timer
 // runs while nobody waits.
 func (b *Budget) Evict(conn io.Closer, after time.Duration) (stop func()) {
-	s, t := b.shares, &transfer{share: b, conn: conn, began: time.Now(), allowed: after}
+	return b.watchTransfer(&transfer{share: b, conn: conn, began: time.Now(), allowed: after})
+}
+
+// Reclaim is Evict for data that can be read again. It calls release, and the client stays connected. A call that has
+// already been scheduled can still follow stop.
+func (b *Budget) Reclaim(release func(), after time.Duration) (stop func()) {
+	return b.watchTransfer(&transfer{share: b, reclaim: release, began: time.Now(), allowed: after})
+}
+
+func (b *Budget) watchTransfer(t *transfer) (stop func()) {
+	s := b.shares
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	place := s.transfers.PushBack(t)
@@ -118,6 +129,10 @@ func (s *budgetShares) check() {
 	for _, place := range s.ageTransfers() {
 		t := s.transfers.Remove(place).(*transfer)
 		t.evicted = true
+		if t.reclaim != nil {
+			go t.reclaim()
+			continue
+		}
 		t.share.evictions.add()
 		go func() { // closing TLS can wait for a stalled client
 			t.share.warn()

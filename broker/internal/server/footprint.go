@@ -10,12 +10,12 @@ import (
 )
 
 const (
-	// stalledAfter is how long a write must block until its client counts as stalled.
-	stalledAfter = time.Second
-	// backlogBytes is what is assumed to wait behind such a write.
+	// backlogBytes is what is assumed to wait behind the write to a stalled client.
 	backlogBytes = 1 << 20
 	// unansweredMax is the largest request. Some messages are never answered, so their sum says little beyond that.
 	unansweredMax = 32 << 20
+	// unansweredHalfLife lets the broker forget such messages, which it has long stored.
+	unansweredHalfLife = 2 * time.Second
 	// OverloadReason is what clients are told when they are disconnected for lack of memory.
 	OverloadReason = "the broker is short of memory: connect again"
 )
@@ -23,13 +23,27 @@ const (
 // footprint estimates the memory of a limited server's connection from its traffic. It thus includes what no pool
 // counts.
 type footprint struct {
-	unanswered atomic.Int64 // bytes that were read since the last write
+	unanswered atomic.Int64 // bytes that were read since the last write, as of readAt
 	unsent     atomic.Int64 // bytes of the writes in progress
 	// These are ages of the connection.
-	wroteAt, pausedUntil atomic.Int64
+	readAt, wroteAt, pausedUntil atomic.Int64
 }
 
 func (c *Conn) age() time.Duration { return time.Since(c.client.since) }
+
+// noteRead may overlap with a write, which only makes the estimate too high until it decays.
+func (c *Conn) noteRead(bytes int) {
+	if c.conns.limited {
+		age := c.age()
+		c.footprint.unanswered.Store(min(c.unansweredAt(age)+int64(bytes), unansweredMax))
+		c.footprint.readAt.Store(int64(age))
+	}
+}
+
+func (c *Conn) unansweredAt(age time.Duration) int64 {
+	halvings := age/unansweredHalfLife - time.Duration(c.footprint.readAt.Load())/unansweredHalfLife
+	return c.footprint.unanswered.Load() >> max(halvings, 0)
+}
 
 func (c *Conn) beginWrite(bytes int) {
 	if c.conns.limited {
@@ -45,7 +59,7 @@ func (c *Conn) endWrite(bytes int) {
 	}
 }
 
-func (c *Conn) stalled() bool { return c.blockedFor(stalledAfter) }
+func (c *Conn) stalled() bool { return c.blockedFor(TransferTime(c.footprint.unsent.Load())) }
 
 // discardUnsent makes Close reset a connection whose client does not read. The kernel would otherwise keep its full
 // send buffer for minutes.
@@ -71,11 +85,10 @@ func (c *Conn) awaitPause() {
 
 // Holders describes the open connections for package overload.
 func (s *Server) Holders() (all []overload.Client) {
-	crowded := s.Conns.Len() > connectionsMin
 	s.Conns.eachOpen(func(c *Conn) {
 		perSecond := int64(c.client.traffic.ReadKind(rate.PublishedBytes).PerSecond)
-		h := overload.Client{Protocol: s.Name, Addr: c.client.addr, Stalled: c.stalled(), Crowded: crowded,
-			Bytes: c.footprint.unsent.Load() + max(min(c.footprint.unanswered.Load(), unansweredMax), perSecond),
+		h := overload.Client{Protocol: s.Name, Addr: c.client.addr, Stalled: c.stalled(),
+			Bytes: c.footprint.unsent.Load() + max(c.unansweredAt(c.age()), perSecond),
 			Pause: c.pauseReads, Disconnect: c.disconnectOverloaded}
 		if h.Stalled {
 			h.Bytes += backlogBytes

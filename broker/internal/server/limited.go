@@ -15,7 +15,8 @@ const SmallRequest = 4 << 10
 // to use its reservation is disconnected when others wait.
 func (s *Server) Limited() bool { return s.Plan.Limit > 0 }
 
-// TransferTime is how long a client of a limited server may take to send or read n bytes while others wait.
+// TransferTime defines a stalled client: one that has taken longer than this to send or read n bytes. A limited server
+// may disconnect it, but only for memory that others need and that cannot be read again.
 func TransferTime(n int64) time.Duration { return 2*time.Second + time.Duration(n)*time.Second>>20 }
 
 // ReserveBody charges n bytes for a body that is about to be read, if the server is limited and the client has

@@ -49,8 +49,11 @@ type Config struct {
 	Batching *batching.Policy
 	// Plan sizes the buffers of a broker that has a memory limit.
 	Plan memlimit.Plan
-	// MaxConnections bounds the open connections. More wait in the listen queue. Default 10,000.
+	// MaxConnections bounds the open connections. More wait in the listen queue. If it is 0, the limit follows from Plan
+	// and OpenFiles, and more are refused.
 	MaxConnections int
+	// OpenFiles is the limit of the process, or 0 if that is unknown.
+	OpenFiles uint64
 	// ConnectTenant counts a connection against a tenant's limit. See AdmitTenant.
 	ConnectTenant func(tenancy.Key) (release func(), err error)
 	// Proxies are the addresses whose connections begin with a PROXY protocol header.
@@ -122,12 +125,14 @@ func NewServer(cfg Config) *Server {
 	}
 	cfg.Memory = cmp.Or(cfg.Memory, NewBudget(DefaultRequestBytes))
 	cfg.Unauthenticated = cmp.Or(cfg.Unauthenticated, &preauth.Limiter{MaxBytes: preauth.BytesPerBroker})
+	limit, remedy := cfg.connectionLimit()
 	s := &Server{
-		Config: cfg, Conns: NewConns(cmp.Or(cfg.MaxConnections, cfg.Plan.Connections, 10_000), cfg.Unauthenticated),
+		Config: cfg, Conns: NewConns(limit, cfg.Unauthenticated),
 		Transport:  Transport{Drain: func() {}, Close: func() {}},
 		SetServing: func(bool) {},
 	}
 	s.Conns.connectTenant, s.Conns.refused = cfg.ConnectTenant, cfg.RefusedConnection
+	s.Conns.remedy = remedy
 	if s.Limited() {
 		s.Conns.limited, s.Deliveries = true, &Deliveries{budget: NewBudget(cfg.Plan.Deliveries)}
 		s.Deliveries.budget.DrawOn(cfg.Plan.Total, pool.Buffer, 0)

@@ -80,6 +80,8 @@ func (p *pipes) Accept() (net.Conn, error) {
 
 func TestConnectionsWithoutALoginDrawOnTheTotal(t *testing.T) {
 	first, second := shortServer(), shortServer()
+	first.Conns.SetLimit(1024, "first")
+	second.Conns.SetLimit(1024, "second")
 	ShareConnections([]*Server{first, second}, 2400, first.Plan.Total, hclog.NewNullLogger())
 	connect := func(s *Server) int {
 		l := s.Conns.Listener(&pipes{left: 500})
@@ -103,7 +105,7 @@ func TestHoldersFindAClientThatDoesNotRead(t *testing.T) {
 		s := shortServer()
 		nc, _ := s.Conns.Listener(&pipes{left: 1}).Accept()
 		go func() { _ = WriteBuffers(nc, net.Buffers{make([]byte, 1000)}) }()
-		time.Sleep(2 * stalledAfter)
+		time.Sleep(TransferTime(1000))
 		h := s.Holders()[0]
 		if !h.Stalled || h.Bytes != 1000+backlogBytes {
 			t.Errorf("the client is described as %+v", h)

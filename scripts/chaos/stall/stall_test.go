@@ -17,7 +17,7 @@ const (
 	unaccountedMax = 64 * mib
 	// delayMax is how long a healthy client may wait for the eviction of stalled ones.
 	delayMax = 15 * time.Second
-	// brokerStallTimeout is when a broker disconnects a stalled client even if nobody waits for its memory.
+	// brokerStallTimeout is the earliest that a broker disconnects a stalled client while nobody waits for memory.
 	brokerStallTimeout = 30 * time.Second
 	// waitingCPUMax is the processor time per second that waiting clients may add. The kernel counts in steps of 10 ms.
 	waitingCPUMax = 15 * time.Millisecond

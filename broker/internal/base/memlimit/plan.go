@@ -92,7 +92,7 @@ func For(limit int64) Plan {
 		PeerCalls:       share(32, 8*mib, 128*mib),
 		SpareBuffers:    share(128, mib, SpareBuffersMax),
 		StreamWindow:    share(8192, 64*kib, mib),
-		Connections:     int(share(512*kib, 256, 10_000)),
+		Connections:     int(share(256*kib, 256, 1<<30)),
 		AllConnections:  int(share(192*kib, 1024, 1<<30)),
 		Calls:           int(share(256*kib, 1024, 1<<30)),
 		Decoders:        int(share(512*mib, 1, 8)),

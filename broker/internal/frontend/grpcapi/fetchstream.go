@@ -255,7 +255,7 @@ func (f *fetchStream) fetchOnce(ctx context.Context, req api.FetchRequest, curso
 		}
 		return err
 	}
-	held, again, err := f.svc.holdResults(ctx, results, f.session.decode, release)
+	held, again, err := f.svc.holdResults(ctx, results, req.Isolation, f.session.decode, release)
 	if err != nil || again {
 		return err // nil if there was no room for the data: then it is fetched again
 	}
@@ -270,9 +270,7 @@ func (f *fetchStream) fetchOnce(ctx context.Context, req api.FetchRequest, curso
 	if f.session.decode {
 		held.Resize(int64(proto.Size(m.resp)))
 	}
-	// A client that does not read must not keep others from reading. After sendPatience its message no longer counts
-	// against the budget, though it is still in memory.
-	defer time.AfterFunc(sendPatience, release).Stop()
+	release() // held counts the message from here on, so a client that does not read delays no other read
 	if err := f.stream.SendMsg(m); err != nil {
 		held.Release()
 		return err
@@ -289,9 +287,6 @@ func (f *fetchStream) heartbeatDue(results []api.FetchResult) bool {
 	return time.Since(f.sent) >= heartbeatPause &&
 		slices.ContainsFunc(results, func(r api.FetchResult) bool { return r.Follower })
 }
-
-// sendPatience is how long data on its way to a client counts against the budget for fetched data.
-const sendPatience = time.Second
 
 // take moves the cursors over what was read, charges the credit, and makes the message. Results of partitions that the
 // client has removed or re-positioned meanwhile are dropped.

@@ -84,7 +84,7 @@ func isolation(committed bool) record.Isolation {
 // data and the budget, waits for room, and tells the caller to fetch again. Batches that will be decoded may be
 // compressed, so they count as a full message until the caller knows their size.
 func (s *logService) holdResults(
-	ctx context.Context, results []api.FetchResult, decode bool, release func(),
+	ctx context.Context, results []api.FetchResult, level record.Isolation, decode bool, release func(),
 ) (_ *grpcdoor.Holding, again bool, _ error) {
 	n := bytesOf(results)
 	if n == 0 {
@@ -93,7 +93,11 @@ func (s *logService) holdResults(
 	if decode {
 		n = max(n, int64(min(s.opts.MaxFetchBytes, 2*streamMessageBytes)))
 	}
-	if h := s.unsent.Take(ctx, n); h != nil {
+	take := s.unsent.Take
+	if server.ReachesEnd(results, level) {
+		take = s.unsent.TakeAhead
+	}
+	if h := take(ctx, n); h != nil {
 		return h, false, nil
 	}
 	for _, r := range results {
@@ -208,7 +212,7 @@ func (s *logService) Read(ctx context.Context, req *pb.ReadRequest) (*pb.ReadRes
 		if results, release, err = s.fetch(ctx, fetch); err == nil {
 			release = sync.OnceFunc(release)
 			defer release()
-			held, again, err = s.holdResults(ctx, results, req.GetDecode(), release)
+			held, again, err = s.holdResults(ctx, results, isolation(req.GetReadCommitted()), req.GetDecode(), release)
 		}
 		if err != nil {
 			return nil, toStatus(s.orStopping(err))

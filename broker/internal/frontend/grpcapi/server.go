@@ -32,7 +32,7 @@ type Options struct {
 	MaxMessageBytes int
 	// MaxFetchBytes is the most data in one response. Default 32 MiB. A single batch larger than that is still sent.
 	MaxFetchBytes int
-	// FetchInflightBytes bounds the data of all responses that are being read and sent at a time; fetches beyond it
+	// FetchInflightBytes bounds the data of all responses that are being read at a time; fetches beyond it
 	// wait their turn. Default 256 MiB.
 	FetchInflightBytes int64
 	// MaxUnsentBytes bounds the data of responses that clients have not taken yet, over all connections; where there is
@@ -101,7 +101,7 @@ type Server struct {
 func New(access api.Access, opts Options) *Server {
 	return newServer(server.NewServer(server.Config{
 		Name: Protocol.Name, Access: access, Logins: opts.Logins, OnRequest: opts.OnRequest, Logger: opts.Logger,
-		Panics: opts.Panics, MaxConnections: opts.MaxConnections,
+		Panics: opts.Panics, MaxConnections: orDefault(opts.MaxConnections, 10_000),
 	}), opts)
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -89,8 +90,8 @@ func (s *service) fetchInto(ctx context.Context, r *request, req *kmsg.FetchRequ
 }
 
 // fetchHeld fetches records and reserves memory for them in Server.responses. If there is no room, it drops the
-// records, waits for room and fetches again. After StallTimeout it gives up and returns no records: the client will ask
-// again.
+// records, waits for room and fetches again. The more fetches wait, the less each gets. After StallTimeout it gives up
+// and returns no records: the client will ask again.
 func (s *service) fetchHeld(ctx context.Context, asked api.FetchRequest) ([]api.FetchResult, holding, error) {
 	h := holding{from: s.responses.ShareOf(s.caller.Principal)}
 	results, err := s.fetchComplete(ctx, asked)
@@ -98,11 +99,16 @@ func (s *service) fetchHeld(ctx context.Context, asked api.FetchRequest) ([]api.
 	if err != nil || n == 0 {
 		return results, h, err
 	}
-	if h.from.TryAcquire(n) {
+	acquire := h.from.TryAcquire
+	if server.ReachesEnd(results, asked.Isolation) {
+		acquire = h.from.TryAcquireAhead
+	}
+	taken := acquire(n)
+	if taken {
 		h.bytes = n
 		return results, h, nil
 	}
-	n = h.from.Clamp(n)
+	n = h.from.Clamp(min(n, max(h.from.EqualPart(), spanBytes, largestFirstBatch(results))))
 	waiting, cancel := context.WithTimeout(ctx, s.opts.StallTimeout)
 	defer cancel()
 	dropRecords(results)
@@ -122,6 +128,15 @@ func recordBytes(results []api.FetchResult) (n int64) {
 	for i := range results {
 		for _, b := range results[i].Batches {
 			n += int64(len(b))
+		}
+	}
+	return n
+}
+
+func largestFirstBatch(results []api.FetchResult) (n int64) {
+	for i := range results {
+		if batches := results[i].Batches; len(batches) > 0 {
+			n = max(n, int64(len(batches[0])))
 		}
 	}
 	return n

@@ -43,10 +43,16 @@ func (f *fetchReply) release() {
 	}
 }
 
+// rereadable reports whether the response has records, and all are from a log. Those of the offsets topic are computed.
+func (f *fetchReply) rereadable() bool {
+	return f.held.bytes > 0 && !slices.ContainsFunc(f.fetch.asked, inOffsetsTopic)
+}
+
 // fetchedTopic is a run of partitions of one topic. A topic may have several runs in one response, since the partitions
 // are in the order of the session.
 type fetchedTopic struct {
 	name       string
+	resolved   string // the name, also if the client has given the ID
 	id         [16]byte
 	partitions []fetchedPartition
 }
@@ -67,7 +73,7 @@ var noOffsets = record.Offsets{LogStart: -1, Stable: -1, HighWatermark: -1}
 // add appends a partition.
 func (f *fetchReply) add(t *fetchTarget, p fetchedPartition) {
 	if n := len(f.topics); n == 0 || f.topics[n-1].name != t.topic || f.topics[n-1].id != t.id {
-		f.topics = append(f.topics, fetchedTopic{name: t.topic, id: t.id})
+		f.topics = append(f.topics, fetchedTopic{name: t.topic, resolved: t.name, id: t.id})
 	}
 	last := &f.topics[len(f.topics)-1]
 	f.partitions = append(f.partitions, p)

@@ -49,7 +49,7 @@ type Options struct {
 	// IdleTimeout closes connections without requests, as connections.max.idle.ms does. Default 10 min.
 	IdleTimeout time.Duration
 	// StallTimeout closes connections whose client does not go on sending a request that it has begun, or does not take
-	// its response. Default 30 s.
+	// its response. Default 30 s, and 10 min for a response with records.
 	StallTimeout time.Duration
 	// AppendTimeout is the timeout of produce requests that set none. Default 30 s.
 	AppendTimeout time.Duration

@@ -26,6 +26,8 @@ type Server struct {
 
 	// responses bounds the records in fetch responses that clients have not taken yet, in bytes.
 	responses *server.Budget
+	// unreadTimeout is how long a consumer may read nothing of a response with records.
+	unreadTimeout time.Duration
 	// sessions are the fetch sessions of all connections.
 	sessions *sessionCache
 	// shareSessions bounds the share sessions of all connections, in bytes.
@@ -47,16 +49,18 @@ type Server struct {
 func New(access api.Access, opts Options) *Server {
 	return newServer(server.NewServer(server.Config{
 		Name: Protocol.Name, Access: access, Logins: opts.Logins, OnRequest: opts.OnRequest, Logger: opts.Logger,
-		Panics: opts.Panics, MaxConnections: opts.MaxConnections,
+		Panics: opts.Panics, MaxConnections: orDefault(opts.MaxConnections, 10_000),
 		Memory: server.NewBudget(opts.withDefaults().MaxRequestBytes),
 	}), opts)
 }
 
 func newServer(front *server.Server, opts Options) *Server {
+	unreadTimeout := orDefault(opts.StallTimeout, server.IdleTimeout)
 	opts = opts.withDefaults()
 	s := &Server{
 		front: front, opts: opts, log: front.Logger, stopping: front.Stopping, aborting: front.Aborting,
 		responses: front.NewPool("responses", opts.MaxResponseBytes), conns: map[*conn]struct{}{},
+		unreadTimeout: unreadTimeout,
 		tooLarge:      rate.Sometimes{Interval: 10 * time.Minute},
 		sessions:      newSessionCache(opts.MaxFetchSessions, opts.MaxFetchSessionBytes),
 		shareSessions: front.NewStatePool("share_sessions", opts.MaxFetchSessionBytes),

@@ -80,6 +80,10 @@ type scattered interface {
 }
 
 func (c *conn) send(answers []*answer) error {
+	if f, ok := answers[0].reply.(*fetchReply); ok && f.rereadable() { // a fetch is answered alone
+		answers[0].tell()
+		return c.sendFetch(answers[0].service, f, answers[0].encode())
+	}
 	var pieces [][]byte
 	held := int64(0) // the bytes of the responses that hold memory
 	for _, a := range answers {
@@ -90,7 +94,7 @@ func (c *conn) send(answers []*answer) error {
 		a.askForLargerBatches()
 		a.tell()
 		own := a.encode()
-		if _, holds := a.reply.(holder); holds {
+		if holdsMemory(a.reply) {
 			held += int64(binary.BigEndian.Uint32(own[0]))
 		}
 		if pieces == nil {
@@ -99,10 +103,23 @@ func (c *conn) send(answers []*answer) error {
 			pieces = append(pieces, own...)
 		}
 	}
-	if held > 0 && c.s.front.Limited() {
-		defer c.s.responses.For(c.nc).Evict(c.nc, server.TransferTime(held))()
+	if held == 0 {
+		return c.sendPieces(pieces, c.s.opts.StallTimeout)
 	}
-	return c.sendPieces(pieces)
+	allowed := server.TransferTime(held)
+	if !c.s.front.Limited() {
+		allowed += c.s.opts.StallTimeout
+	}
+	defer c.s.responses.For(c.nc).Evict(c.nc, allowed)()
+	return c.sendPieces(pieces, c.s.unreadTimeout)
+}
+
+func holdsMemory(rep reply) bool {
+	if f, ok := rep.(*fetchReply); ok {
+		return f.held.bytes > 0
+	}
+	_, holds := rep.(holder)
+	return holds
 }
 
 // encode makes the pieces of the response.
@@ -126,7 +143,7 @@ func (a *answer) encode() [][]byte {
 	return pieces
 }
 
-func (c *conn) sendPieces(pieces [][]byte) error {
+func (c *conn) sendPieces(pieces [][]byte, timeout time.Duration) error {
 	space := make(net.Buffers, 0, len(pieces))
 	for len(pieces) > 0 {
 		chunk := space
@@ -139,7 +156,7 @@ func (c *conn) sendPieces(pieces [][]byte) error {
 			}
 			chunk, size = append(chunk, p), size+len(p)
 		}
-		if err := c.nc.SetWriteDeadline(time.Now().Add(c.s.opts.StallTimeout)); err != nil {
+		if err := c.nc.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
 			return err
 		}
 		if err := server.WriteBuffers(c.nc, chunk); err != nil {

@@ -63,6 +63,13 @@ func (s *listener) serve(nc *server.Client) {
 	c.ctx = c.Context()
 	c.acknowledging.run, c.delivering.run = c.sendAcks, c.deliver
 	defer func() { c.finish(err) }()
+	// The reader may be blocked in a write, where it would not notice a takeover or a revoked login.
+	reading, stopped := context.WithCancel(context.Background())
+	defer stopped()
+	defer context.AfterFunc(c.ctx, func() {
+		keepOpen := c.CloseAfter(5 * pushconn.CloseTimeout)
+		context.AfterFunc(reading, func() { keepOpen() })
+	})()
 	var p packet.Packet
 	for err = c.connect(); err == nil; p = (packet.Packet{}) { // an idle connection keeps no packet
 		if err = c.next(&p); err == nil {

@@ -24,6 +24,7 @@ type input struct {
 	size     int            // of the current packet
 	reserved int64          // of the request budget, for the current packet
 	memory   *server.Budget // the share that reserved belongs to
+	handled  func()         // ends the time limit of the reservation; may be nil
 	rest     int            // bytes that readRest has returned
 	small    [1 << 10]byte
 }
@@ -86,11 +87,17 @@ func (c *conn) reserveInput(size int) error {
 	err := c.in.memory.Reserve(c.ctx, n, server.StallTimeout)
 	if err == nil {
 		c.in.reserved = n
+		// Handling the packet can wait for a client that does not read.
+		c.in.handled = c.in.memory.Evict(c.nc.Conn, operationTimeout+server.TransferTime(n))
 	}
 	return err
 }
 
 func (c *conn) releaseInput() {
+	if c.in.handled != nil {
+		c.in.handled()
+		c.in.handled = nil
+	}
 	if c.in.reserved > 0 {
 		c.in.memory.Release(c.in.reserved)
 		c.in.reserved = 0

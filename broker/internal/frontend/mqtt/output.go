@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -11,7 +12,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
-// writeMax is how many bytes a client must read within server.StallTimeout.
+// writeMax is how many bytes a client must read within writeTimeout.
 const writeMax = 64 << 10
 
 func (c *conn) send(p *packet.Packet) error {
@@ -32,7 +33,7 @@ func (c *conn) write(parts ...[]byte) bool {
 	for _, part := range parts {
 		for chunk := range slices.Chunk(part, writeMax) {
 			if c.writeErr == nil {
-				_ = c.nc.SetWriteDeadline(time.Now().Add(server.StallTimeout))
+				_ = c.nc.SetWriteDeadline(time.Now().Add(c.writeTimeout()))
 				_, c.writeErr = c.stream.Write(chunk)
 				c.counters.Sent.Bytes.Add(int64(len(chunk)))
 			}
@@ -42,4 +43,12 @@ func (c *conn) write(parts ...[]byte) bool {
 		c.Abort(fmt.Errorf("%w: %w", errLost, c.writeErr))
 	}
 	return c.writeErr == nil
+}
+
+// writeTimeout follows the keep-alive, because many clients do not read while they process a message.
+func (c *conn) writeTimeout() time.Duration {
+	if !server.Authenticated(c.nc.Conn) {
+		return server.StallTimeout
+	}
+	return max(cmp.Or(c.Silence(), server.IdleTimeout), server.StallTimeout)
 }

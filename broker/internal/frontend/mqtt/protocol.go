@@ -5,7 +5,6 @@
 package mqtt
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -15,9 +14,6 @@ import (
 )
 
 const (
-	// defaultConnections applies without a memory limit. With one, a connection counts as connectionBytes.
-	defaultConnections = 50_000
-	connectionBytes    = 256 << 10
 	// packetMax limits PUBLISH, subscribeMax limits SUBSCRIBE and UNSUBSCRIBE, and controlMax limits other packets.
 	packetMax    = 16 << 20
 	subscribeMax = 1 << 20
@@ -30,7 +26,7 @@ const (
 var Protocol = &server.Protocol{
 	Name: "mqtt", Title: "MQTT", Listener: "MQTT", Audience: server.Leased,
 	Flags: func(fs *pflag.FlagSet) {
-		fs.Uint32("mqtt-max-connections", 0, "limit on open MQTT connections; 0: 50,000, or fewer with a memory limit")
+		fs.Uint32("mqtt-max-connections", 0, "limit on open MQTT connections; 0: the same as for other protocols")
 		wsconn.OriginsFlag(fs, "mqtt")
 	},
 	Start: start,
@@ -51,8 +47,9 @@ func start(front *server.Server, h server.Host) error {
 	if err != nil {
 		return err
 	}
-	front.Conns.SetLimit(cmp.Or(int(connections), int(min(front.Plan.Limit/connectionBytes, defaultConnections)),
-		defaultConnections))
+	if connections > 0 {
+		front.Conns.SetLimit(int(connections), "mqtt-max-connections")
+	}
 	s := &listener{Server: front, acceptor: acceptor, maxPacket: min(h.MaxMessageBytes, packetMax)}
 	front.HandleTCP(s.serve)
 	return nil

@@ -172,7 +172,8 @@ func (c *conn) write(frames []byte) {
 	if c.server.Limited() && c.memory.Held() > 0 {
 		defer c.memory.Budget.Evict(c.nc.Conn, server.TransferTime(int64(len(frames))))()
 	}
-	if _, err := c.nc.Write(frames); err != nil {
+	_ = c.nc.SetWriteDeadline(time.Now().Add(2 * pingInterval)) // on a closed connection the write fails too
+	if _, err := c.nc.Conn.Write(frames); err != nil {
 		c.abort()
 	}
 }

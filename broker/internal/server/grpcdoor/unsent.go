@@ -146,10 +146,19 @@ func (r returned) Put(*[]byte)     { r.h.Release() }
 // Take counts bytes for the client of a call, or returns nil if there is no room for them. If nothing else is counted,
 // there is room for a response of any size. Nothing is counted for a connection that has ended meanwhile.
 func (u *Unsent) Take(ctx context.Context, bytes int64) *Holding {
+	return u.take(ctx, bytes, (*server.Budget).TryAcquire)
+}
+
+// TakeAhead is Take for a consumer at the end of its log. See server.Budget.TryAcquireAhead.
+func (u *Unsent) TakeAhead(ctx context.Context, bytes int64) *Holding {
+	return u.take(ctx, bytes, (*server.Budget).TryAcquireAhead)
+}
+
+func (u *Unsent) take(ctx context.Context, bytes int64, acquire func(*server.Budget, int64) bool) *Holding {
 	h := u.useTurn(ctx, bytes)
 	if h == nil {
 		share := ShareOf(ctx, u.budget)
-		taken := share.TryAcquire(share.Clamp(bytes))
+		taken := acquire(share, share.Clamp(bytes))
 		if !taken {
 			return nil
 		}

@@ -16,8 +16,8 @@ type Client struct {
 	User string
 	// Bytes estimates the messages that the broker holds for the client.
 	Bytes int64
-	// Stalled says that the client does not read. Crowded says that its protocol has many connections.
-	Stalled, Crowded bool
+	// Stalled says that the client does not read: see server.TransferTime.
+	Stalled bool
 	// Pause stops reading from the client for a time. Disconnect tells it to connect again. Neither blocks.
 	Pause      func(time.Duration)
 	Disconnect func()
@@ -27,6 +27,15 @@ func (c *Client) weight() int64 { return memlimit.ConnectionBytes + c.Bytes }
 
 // heavy reports whether the client's messages take more memory than its connection.
 func (c *Client) heavy() bool { return c.Bytes >= memlimit.ConnectionBytes }
+
+func (c *Client) stalled() bool { return c.Stalled }
+
+func weightOf(clients []Client) (bytes int64) {
+	for _, c := range clients {
+		bytes += c.weight()
+	}
+	return bytes
+}
 
 // rank puts stalled clients first, because they may hold far more than their estimate. Next comes the tenant that holds
 // the most, and within it the user, and then the connection. Many small connections of one user thus come before the

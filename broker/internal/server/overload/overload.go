@@ -1,6 +1,7 @@
 // Package overload keeps a broker within its memory limit when memory that no pool counts would exceed it. It measures
 // the memory in use, and takes the uncounted part away from what the pools may borrow. If that is not enough, it pauses
-// and then disconnects the clients that hold the most. It never touches the connections between brokers.
+// and then disconnects the clients that hold the most. It never touches idle clients, or the connections between
+// brokers.
 package overload
 
 import (
@@ -21,7 +22,7 @@ type Level int
 // The levels.
 const (
 	Normal Level = iota
-	// Pausing stops reading from the largest holders. If it lasts, those that do not read are disconnected.
+	// Pausing stops reading from the largest holders. If it lasts because of stalled ones, they are disconnected.
 	Pausing
 	// Disconnecting disconnects the largest holders.
 	Disconnecting
@@ -39,8 +40,8 @@ const (
 	idleCollection = 10 * time.Second
 	// lastingAfter is how long uncounted memory must stay until it limits state.
 	lastingAfter = 5 * time.Second
-	// If disconnections free less than futileBytes, the memory is not that of clients. Those that read then stay until it
-	// grows by 1/growthShare of the limit.
+	// If disconnections free less than futileBytes, or a shortage outlasts all large holders, the memory is not that of
+	// clients. They then stay until it grows by 1/growthShare of the limit.
 	futileBytes, growthShare = 1 << 20, 64
 	// reportedFor is how long a shortage stays in the cluster's status, and logEvery the interval of its warnings.
 	reportedFor, logEvery = time.Minute, 10 * time.Second
@@ -90,6 +91,7 @@ type Guard struct {
 	actedAt, loggedAt time.Time
 	actedOn, logged   Level
 	disconnected      bool  // in the last round
+	exhausted         bool  // the last round found too few clients to disconnect
 	usedThen          int64 // at the last round
 	tolerated         int64 // see futileBytes
 
@@ -191,17 +193,21 @@ func (g *Guard) act(used int64, level Level) {
 	excess := used - plan.Budget + (plan.Critical - plan.Budget)
 	rank(clients)
 	g.rounds++
-	if g.disconnected && g.usedThen-used < futileBytes {
-		g.tolerated = g.usedThen + plan.Limit/growthShare
+	futile := g.exhausted || g.usedThen-used < futileBytes
+	if g.disconnected && futile {
+		g.tolerated = min(g.usedThen, used) + plan.Limit/growthShare
 	}
 	g.usedThen = used
 	paused := choose(clients, excess*int64(g.rounds), (*Client).heavy)
-	dropped := choose(clients, excess, func(c *Client) bool {
-		if level == Disconnecting && used > g.tolerated {
-			return c.heavy() || c.Crowded
-		}
-		return c.Stalled && g.rounds > patientRounds
-	})
+	var dropped []Client
+	stalled := choose(clients, excess, (*Client).stalled)
+	switch {
+	case level == Disconnecting && used > g.tolerated:
+		dropped = choose(clients, excess, (*Client).heavy)
+	case g.rounds > patientRounds && used-weightOf(stalled) <= plan.Budget:
+		dropped = stalled
+	}
+	g.exhausted = level == Disconnecting && weightOf(dropped) < excess
 	for _, c := range paused {
 		c.Pause(pause)
 	}

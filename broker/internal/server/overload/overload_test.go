@@ -87,23 +87,34 @@ func TestClientsArePausedBeforeTheyAreDisconnected(t *testing.T) {
 	})
 }
 
-func TestIdleConnectionsGoWhenMemoryIsCritical(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := newModel(110 * mib)
-		m.connect(5, 0, Client{User: "neighbour", Bytes: mib, Crowded: true})
-		m.connect(2000, mib/8, Client{User: "devices", Crowded: true})
-		m.run(step)
-		if m.live > m.cfg.Plan.Budget || m.dropped["neighbour"] > 0 {
-			t.Errorf("%d bytes are in use after disconnecting %v", m.live, m.dropped)
-		}
-	})
+func TestClientsAreNotDisconnectedAgainAndAgainForReplicas(t *testing.T) {
+	for _, c := range []struct {
+		replicas, holds int64
+		count, want     int
+		like            Client
+	}{
+		{replicas: 340 * mib, count: 500, holds: mib / 16, like: Client{User: "idle"}},
+		{replicas: 340 * mib, count: 2, holds: 2 * mib, like: Client{User: "workers", Bytes: mib, Stalled: true}},
+		{replicas: 360 * mib, count: 3, holds: 2 * mib, like: Client{User: "producers", Bytes: mib}, want: 3},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m := newModel(c.replicas)
+			for range 20 {
+				m.connect(c.count-len(m.open), c.holds, c.like)
+				m.run(3 * round)
+			}
+			if got := m.dropped[c.like.User]; got != c.want {
+				t.Errorf("%s: %d were disconnected, want %d", c.like.User, got, c.want)
+			}
+		})
+	}
 }
 
 func TestReplicasThatFillTheBudgetDisconnectNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newModel(340 * mib)
-		m.connect(100, 0, Client{User: "consumers", Crowded: true})
-		m.connect(1, 0, Client{User: "producer", Bytes: mib, Crowded: true})
+		m.connect(100, 0, Client{User: "consumers"})
+		m.connect(1, 0, Client{User: "producer", Bytes: mib})
 		m.run(time.Minute)
 		if len(m.dropped) > 0 || m.paused["consumers"] > 0 || m.measured.Collections > 8 {
 			t.Errorf("paused %v, disconnected %v, %d collections", m.paused, m.dropped, m.measured.Collections)
@@ -114,7 +125,7 @@ func TestReplicasThatFillTheBudgetDisconnectNobody(t *testing.T) {
 func TestStalledClientsGoBeforeALargerTenant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newModel(60 * mib)
-		m.connect(2000, 0, Client{User: "devices", Crowded: true})
+		m.connect(2000, 0, Client{User: "devices"})
 		m.connect(50, 6*mib, Client{User: "readers", Bytes: 2 * mib, Stalled: true})
 		m.run(5 * round)
 		if m.Status().Level != Normal || m.dropped["devices"] > 0 {

@@ -55,18 +55,19 @@ type Conn struct {
 	cancel context.CancelCauseFunc
 
 	// These belong to the reader.
-	deadline        time.Time     // of the login, or of ReadFor; zero in between
-	silence, waited time.Duration // the limit, and how much of it has passed since the last input
-	extended        bool          // the limit has been extended since the last input; see missedSilence
-	closing         bool          // reads ignore interruptions
-	memory          server.Holding
-	onShare         bool  // memory uses the share of the session's user
-	expecting       bool  // see Expect
-	spare           int64 // the part of memory that Hold has yet to use
-	unwatch         func()
-	ignoreShutdown  func() bool
+	deadline       time.Time     // of the login, or of ReadFor; zero in between
+	waited         time.Duration // how much of the limit on silence has passed since the last input
+	extended       bool          // the limit has been extended since the last input; see missedSilence
+	closing        bool          // reads ignore interruptions
+	memory         server.Holding
+	onShare        bool  // memory uses the share of the session's user
+	expecting      bool  // see Expect
+	spare          int64 // the part of memory that Hold has yet to use
+	unwatch        func()
+	ignoreShutdown func() bool
 
 	session     atomic.Pointer[api.Session] // never nil
+	silence     atomic.Int64                // see SetSilence
 	interrupted atomic.Bool
 	listening   atomic.Bool   // the reader waits for input
 	waits       atomic.Int32  // see ReportBlocked

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
@@ -162,6 +163,21 @@ func TestHoldHasALimit(t *testing.T) {
 	simulate(t, func(t *testing.T, c *Conn, _ net.Conn) {
 		if first, second := c.Hold(1<<20), c.Hold(1); first != nil || !errors.Is(second, LimitError(1<<20)) {
 			t.Errorf("got %v and %v", first, second)
+		}
+	})
+}
+
+func TestABusyClientHasTheTimeOfItsHeartbeats(t *testing.T) {
+	simulate(t, func(t *testing.T, c *Conn, _ net.Conn) {
+		c.server.Plan.Limit = 1 << 30
+		c.SetSession(api.Session{Principal: api.Anonymous})
+		for silence, want := range map[time.Duration]time.Duration{0: server.IdleTimeout, time.Hour: time.Hour} {
+			c.SetSilence(silence)
+			c.setWriteDeadline()
+			began := time.Now()
+			if _, err := c.opts.Stream.Write([]byte{0}); err == nil || time.Since(began) != want {
+				t.Errorf("a write ended after %s, want %s: %v", time.Since(began), want, err)
+			}
 		}
 	})
 }

@@ -21,10 +21,10 @@ const (
 func (c *Conn) LiftDeadline() { c.deadline = time.Time{} }
 
 // SetSilence makes reads fail with os.ErrDeadlineExceeded if the client sends nothing for d. With 0 there is no limit.
-func (c *Conn) SetSilence(d time.Duration) { c.silence = d }
+func (c *Conn) SetSilence(d time.Duration) { c.silence.Store(int64(d)) }
 
-// Silence returns the limit that SetSilence has set.
-func (c *Conn) Silence() time.Duration { return c.silence }
+// Silence returns the limit that SetSilence has set. Any goroutine may call it.
+func (c *Conn) Silence() time.Duration { return time.Duration(c.silence.Load()) }
 
 // ReadFor lets ReadOnce go on for d after End, so that the protocol can wait for the client's last frame.
 func (c *Conn) ReadFor(d time.Duration) { c.deadline, c.closing = time.Now().Add(d), true }
@@ -48,8 +48,8 @@ func (c *Conn) Read(b []byte) (int, error) {
 // ReadOnce reads from the client. From an interruption until RunTasks, it returns ErrInterrupted.
 func (c *Conn) ReadOnce(b []byte) (int, error) {
 	began, deadline := time.Now(), c.deadline
-	if deadline.IsZero() && c.silence > 0 {
-		deadline = began.Add(c.silence - c.waited)
+	if deadline.IsZero() && c.Silence() > 0 {
+		deadline = began.Add(c.Silence() - c.waited)
 	}
 	n, err := c.readBy(b, deadline)
 	if n > 0 {
@@ -61,7 +61,7 @@ func (c *Conn) ReadOnce(b []byte) (int, error) {
 	case n > 0:
 		return n, nil
 	case c.missedSilence(deadline):
-		c.waited, c.extended = c.silence-lastChance, true
+		c.waited, c.extended = c.Silence()-lastChance, true
 		return 0, ErrInterrupted
 	case !deadline.IsZero() && !time.Now().Before(deadline):
 		return 0, err
@@ -73,7 +73,7 @@ func (c *Conn) ReadOnce(b []byte) (int, error) {
 // missedSilence reports whether the broker was not running when the limit on silence passed. A read then times out even
 // if the client's heartbeats are waiting in the socket, so the client gets lastChance, once.
 func (c *Conn) missedSilence(deadline time.Time) bool {
-	bySilence := c.deadline.IsZero() && c.silence > 0
+	bySilence := c.deadline.IsZero() && c.Silence() > 0
 	return bySilence && !c.extended && time.Since(deadline) > lateWake
 }
 

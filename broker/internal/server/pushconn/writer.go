@@ -75,8 +75,8 @@ func (c *Conn) SendBuffers(buffers net.Buffers) {
 }
 
 func (c *Conn) setWriteDeadline() {
-	timeout := server.IdleTimeout // some clients do not read while they process a message
-	if c.server.Limited() || c.Principal() == (api.Principal{}) {
+	timeout := max(server.IdleTimeout, c.Silence()) // some clients do not read while they process a message
+	if c.Principal() == (api.Principal{}) {
 		timeout = server.StallTimeout
 	}
 	_ = c.opts.Stream.SetWriteDeadline(time.Now().Add(timeout)) // on a closed connection the write fails too

@@ -1,0 +1,157 @@
+package kafka
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+const slowPoolBytes = 8 << 20
+
+// narrowListener has small socket buffers. With wrap, it hides the socket as TLS does.
+type narrowListener struct {
+	net.Listener
+	wrap bool
+}
+
+func (l narrowListener) Accept() (net.Conn, error) {
+	nc, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	err = nc.(*net.TCPConn).SetWriteBuffer(128 << 10)
+	if l.wrap {
+		nc = struct{ net.Conn }{nc}
+	}
+	return nc, err
+}
+
+// slowFetch is a response with two partitions, whose client has not begun to read.
+type slowFetch struct {
+	*wire
+	broker *fakeBroker
+	server *Server
+	req    *kmsg.FetchRequest
+}
+
+func startSlowFetch(t *testing.T, version int16, wrap bool) slowFetch {
+	f := newFake()
+	f.lends = true
+	for i := range 30 {
+		value := strings.Repeat(string(rune('A'+i)), []int{10, 30_000, 400_000}[i%3])
+		tp := api.TopicPartition{Topic: "orders", Partition: int32(i % 2)}
+		if _, err := f.Append(t.Context(), api.AppendRequest{TopicPartition: tp, Batch: batch(t, value)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	emptied := slices.Clone(f.logs[0][14][:record.HeaderSize])
+	binary.BigEndian.PutUint32(emptied[8:], record.HeaderSize-12)
+	binary.BigEndian.PutUint32(emptied[record.HeaderSize-4:], 0)
+	f.logs[0][14] = emptied
+
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := New(api.Open(f), Options{Self: 1, MaxFetchBytes: slowPoolBytes, MaxResponseBytes: slowPoolBytes})
+	go func() { _ = s.Serve(api.DefaultKafkaListener, narrowListener{l, wrap}) }()
+	t.Cleanup(func() { s.Stop(t.Context()) })
+	req := fetchRequest(version, 0, 0, 0)
+	req.MaxBytes = slowPoolBytes
+	req.Topics[0].Partitions[0].PartitionMaxBytes = slowPoolBytes
+	req.Topics[0].Partitions = slices.Repeat(req.Topics[0].Partitions, 2)
+	req.Topics[0].Partitions[1].Partition = 1
+	w := dial(t, l.Addr().String())
+	_ = w.conn.(*net.TCPConn).SetReadBuffer(128 << 10)
+	w.send(req, 1)
+	if _, err := io.ReadFull(w.conn, make([]byte, 8)); err != nil { // the size and the correlation ID
+		t.Fatal(err)
+	}
+	return slowFetch{w, f, s, req}
+}
+
+// reclaim fails unless the response gives up all of its memory.
+func (f slowFetch) reclaim(t *testing.T) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	if err := f.server.responses.Acquire(ctx, slowPoolBytes); err != nil {
+		t.Fatalf("the response keeps its memory: %v", err)
+	}
+	defer f.server.responses.Release(slowPoolBytes)
+	if n := f.broker.lent.Load(); n != 0 {
+		t.Fatalf("the response keeps %d reads", n)
+	}
+}
+
+// unhindered returns the body that a fast client gets for the same request.
+func (f slowFetch) unhindered(t *testing.T) []byte {
+	w := dial(t, f.conn.RemoteAddr().String())
+	w.send(f.req, 1)
+	head := make([]byte, 8)
+	if _, err := io.ReadFull(w.conn, head); err != nil {
+		t.Fatal(err)
+	}
+	body := make([]byte, binary.BigEndian.Uint32(head)-4)
+	if _, err := io.ReadFull(w.conn, body); err != nil || !bytes.Contains(body, bytes.Join(f.broker.logs[1], nil)) {
+		t.Fatalf("the response lacks records: %v", err)
+	}
+	return body
+}
+
+func TestASlowConsumerGivesUpMemoryAndGetsItsResponse(t *testing.T) {
+	for version, wrap := range map[int16]bool{4: false, 12: true, 16: false} {
+		f := startSlowFetch(t, version, wrap)
+		for want := range slices.Chunk(f.unhindered(t), 1_500_001) {
+			f.reclaim(t)
+			got := make([]byte, len(want))
+			if _, err := io.ReadFull(f.conn, got); err != nil || !bytes.Equal(got, want) {
+				t.Fatalf("version %d: the response differs: %v", version, err)
+			}
+		}
+		ask[*kmsg.MetadataResponse](f.wire, kmsg.NewPtrMetadataRequest())
+		f.reclaim(t)
+	}
+}
+
+func TestAResponseEndsWhereTheLogHasChanged(t *testing.T) {
+	for name, change := range map[string]func([][]byte) [][]byte{
+		"deleted": func([][]byte) [][]byte { return nil },
+		"rewritten": func(log [][]byte) [][]byte {
+			log[5][len(log[5])-2]++
+			return log
+		},
+	} {
+		f := startSlowFetch(t, 12, false)
+		want := f.unhindered(t)
+		f.reclaim(t)
+		f.broker.mu.Lock()
+		f.broker.logs[1] = change(f.broker.logs[1])
+		f.broker.mu.Unlock()
+		if got, err := io.ReadAll(f.conn); err != nil || len(got) >= len(want) || !bytes.HasPrefix(want, got) {
+			t.Errorf("%s: got %d of %d bytes, or other ones: %v", name, len(got), len(want), err)
+		}
+		f.reclaim(t)
+	}
+}
+
+func TestAConsumerAtTheEndPassesAFullPool(t *testing.T) {
+	s, addr := serve(t, newFake(), Options{})
+	s.responses.Overdraw(s.opts.MaxResponseBytes)
+	w := dial(t, addr)
+	ask[*kmsg.ProduceResponse](w, produceRequest(9, -1, 1, batch(t, "a")))
+	if p := ask[*kmsg.FetchResponse](w, fetchRequest(12, 1, 0, 0)).Topics[0].Partitions[0]; len(p.RecordBatches) == 0 {
+		t.Error("the response has no records")
+	}
+}
