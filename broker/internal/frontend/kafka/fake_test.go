@@ -139,6 +139,7 @@ func (f *fakeBroker) fetchNow(req api.FetchRequest) (out []api.FetchResult, n in
 			for _, b := range f.logs[p.Partition] {
 				if h, _ := record.ParseHeader(b); h.LastOffset() >= p.Offset && (n == 0 || n+len(b) <= req.MaxBytes) {
 					r.Batches, n = append(r.Batches, b), n+len(b)
+					r.Next = h.LastOffset() + 1
 				}
 			}
 		}
