@@ -10,7 +10,6 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/flotilla-log/flotilla/partition/internal/keyindex"
-	"github.com/flotilla-log/flotilla/raftlog"
 )
 
 // Budget bounds the bytes that are in memory at a time, such as those of all appends in flight of a broker. Callers
@@ -26,7 +25,6 @@ type Budget struct {
 	decoders     chan struct{}
 	keysOnce     sync.Once
 	keys         *keyindex.Pool
-	files        *raftlog.FileBudget // for logs with a key index
 }
 
 // decodersMax bounds the batches of a broker that are decompressed at a time: a small one may be large inside
@@ -51,12 +49,9 @@ func (b *Budget) LimitDecoders(n int) *Budget {
 }
 
 // forKeyIndexes returns what the key indexes of all replicas with this budget share.
-func (b *Budget) forKeyIndexes() (*keyindex.Pool, *raftlog.FileBudget) {
-	b.keysOnce.Do(func() {
-		bytes := min(b.bytes/4, 32<<20)
-		b.keys, b.files = keyindex.NewPool(bytes), raftlog.NewFileBudget(bytes)
-	})
-	return b.keys, b.files
+func (b *Budget) forKeyIndexes() *keyindex.Pool {
+	b.keysOnce.Do(func() { b.keys = keyindex.NewPool(min(b.bytes/4, 32<<20)) })
+	return b.keys
 }
 
 // decode runs f, which decompresses a batch, when it is its turn.

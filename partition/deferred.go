@@ -12,10 +12,10 @@ import (
 
 // GetLog implements raft.LogStore.
 //
-// A leader reads entries that it has applied for one reason only: to send them to a follower. For each follower, raft
-// reads as many entries at a time as it has room for in its queue. So raft gets only the headers of large entries that
-// are on the disk. The transport reads the rest when there is room for it on the connection. Entries that are not
-// applied yet are read whole, as the state machine needs them. Raft applies in order and moves its index afterwards.
+// Raft reads many entries at a time, whatever their size, to send them to a follower or to apply them. So it gets only
+// the headers of large entries that are on the disk. The transport reads the rest when there is room for it on the
+// connection, and the state machine when it is the entry's turn (replay.go). Both verify the header then. A follower
+// that compares its log with the leader's gets whole, verified entries.
 //
 // Raft panics if it cannot read an entry that it needs. Here the log is poisoned instead, which makes the replica fail,
 // and raft's goroutine ends.
@@ -40,14 +40,33 @@ func (g *logGuard) read(index uint64, out *raft.Log) error {
 			return nil
 		}
 	}
-	if node == nil || index > node.AppliedIndex() || node.State() != raft.Leader {
+	if cached := g.Log.GetCached(index, out); cached {
+		return nil
+	}
+	if node == nil {
 		return g.Log.GetLog(index, out)
 	}
-	size, err := g.Log.GetHeader(index, out)
-	if err == nil && size > 0 {
-		transport.Defer(out, size)
+	// Raft moves its commit index before it reads entries to apply them, and its applied index afterwards.
+	toApply := index > node.AppliedIndex() && index <= node.CommitIndex()
+	if !toApply && node.State() != raft.Leader {
+		return g.Log.GetLog(index, out)
 	}
-	return err
+	return g.readDeferred(index, out, toApply)
+}
+
+func (g *logGuard) readDeferred(index uint64, out *raft.Log, toApply bool) error {
+	size, err := g.Log.GetHeader(index, out)
+	switch {
+	case err != nil:
+		return err
+	case size > 0 && out.Type != raft.LogCommand: // raft acts on the type, which nothing has verified
+		return g.Log.GetLog(index, out)
+	case size > 0:
+		transport.Defer(out, size)
+	case toApply && out.Type == raft.LogCommand && len(out.Data) >= replayDeferMin:
+		transport.Defer(out, len(out.Data)+len(out.Extensions))
+	}
+	return nil
 }
 
 // FirstIndex implements raft.LogStore. The answer is that there are no entries. That is so when raft asks after the

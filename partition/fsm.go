@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -29,6 +30,9 @@ type fsm struct {
 	contain         func(Task, func()) error // Config.Contain; may be nil
 	halted          error                    // why no entry is applied any more
 	spacing         boundarySpacing
+
+	source      *raftlog.Log // has the data of deferred entries
+	replayBytes atomic.Int64 // sinceCheckpoint if an early checkpoint is worthwhile, else 0; changes under state.mu
 }
 
 // applySummary tells what a group of entries changed.
@@ -50,11 +54,14 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	out := make([]any, len(logs))
 	var sum applySummary
 	if f.halted == nil {
-		if f.halted = f.applyAll(logs, out, &sum); f.halted == nil {
+		f.halted = f.applyInSteps(logs, out, &sum)
+		if f.halted == nil {
 			f.applied(sum)
 			return out
 		}
-		f.failed(f.halted)
+		if !errors.Is(f.halted, errSuperseded) { // otherwise Restore follows
+			f.failed(f.halted)
+		}
 	}
 	for i := range out {
 		if out[i] == nil {
@@ -67,6 +74,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 func (f *fsm) applyAll(logs []*raft.Log, out []any, sum *applySummary) (err error) {
 	f.state.mu.Lock()
 	defer f.state.mu.Unlock()
+	defer func() { f.noteReplay(err) }()
 	if f.contain == nil {
 		return f.applyLocked(logs, out, sum)
 	}
@@ -134,6 +142,7 @@ func (f *fsm) saveBoundaries(next raftlog.Index) error {
 
 func (f *fsm) saveAt(index raftlog.Index, term uint64) error {
 	f.lastCheckpoint, f.sinceCheckpoint = index, 0
+	f.replayBytes.Store(0)
 	cp, err := f.state.checkpoint(index, term)
 	if err == nil {
 		f.stateBytes = int64(len(cp.State))
@@ -179,11 +188,15 @@ func (f *fsm) Restore(rc io.ReadCloser) error {
 func (f *fsm) restoreState(cp raftlog.Checkpoint) error {
 	f.state.mu.Lock()
 	defer f.state.mu.Unlock()
+	f.replayBytes.Store(0)
 	if err := f.state.restore(cp); err != nil {
 		return err
 	}
 	f.lastCheckpoint, f.sinceCheckpoint = cp.Index, 0
 	f.spacing.omitted = 0
+	if errors.Is(f.halted, errSuperseded) {
+		f.halted = nil
+	}
 	f.restored(cp.Index)
 	return nil
 }

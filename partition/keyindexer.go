@@ -57,10 +57,8 @@ func (r *Replica) switchKeyIndex() {
 	k.removed.Store(false) // before the settings are read, so that no change of them is missed
 	x, dir := k.indexer.Load(), filepath.Join(r.cfg.Dir, keyIndexDir)
 	if r.settings.Load().KeyIndex {
-		pool, files := r.seq.decoders().forKeyIndexes()
-		r.log.UseFileBudget(files)
 		if x == nil {
-			x = r.newKeyIndexer(dir, pool)
+			x = r.newKeyIndexer(dir, r.seq.decoders().forKeyIndexes())
 			k.indexer.Store(x)
 		}
 		x.update.wakeUp()
@@ -68,7 +66,6 @@ func (r *Replica) switchKeyIndex() {
 	}
 	if x != nil {
 		k.indexer.Store(nil)
-		r.log.UseFileBudget(nil)
 		x.halt()
 		x.index.Close()
 	}

@@ -149,7 +149,7 @@ func (r *Replica) openRaft() (err error) {
 	r.keeper.work.fn = r.contained(TaskState, r.keeper.run)
 	r.state.sums = r.log.PayloadSum
 	r.fsm = &fsm{
-		state: r.state, log: r.log, checkpointBytes: r.cfg.Limits.CheckpointBytes,
+		state: r.state, log: r.log, source: r.log, checkpointBytes: r.cfg.Limits.CheckpointBytes,
 		save: r.keeper.save, applied: r.applied, restored: r.restored, failed: r.fail, contain: r.cfg.Contain,
 		spacing: boundarySpacing{enabled: r.cfg.OnlyMachine},
 	}

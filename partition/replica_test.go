@@ -188,6 +188,11 @@ func TestPowerLossOnAllBrokers(t *testing.T) {
 			value := fmt.Appendf(nil, "%d/%d/%s", round, i, bytes.Repeat([]byte("x"), rng.IntN(500)))
 			b := recordtest.Batch(1, 0, recordtest.Values(func(int) []byte { return value }))
 			acked[c.mustAppend(b).BaseOffset] = value
+			if rng.IntN(10) == 0 {
+				if err := c.nodes[rng.IntN(3)].rep.AdvanceRecoveryPoint(); err != nil {
+					t.Fatal(err)
+				}
+			}
 		}
 		for _, n := range c.nodes {
 			n.mem.Crash(rng)

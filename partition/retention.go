@@ -262,7 +262,9 @@ func (r *Replica) passed() raftlog.Index {
 	}
 	var e raft.Log
 	for committed := raftlog.Index(r.raft.CommitIndex()); at < committed; at++ {
-		if err := r.log.GetLog(uint64(at+1), &e); err != nil || e.Type != raft.LogNoop && e.Type != raft.LogBarrier {
+		unread, err := r.log.GetHeader(uint64(at+1), &e)
+		ofRaft := e.Type == raft.LogNoop || e.Type == raft.LogBarrier
+		if err != nil || unread > 0 || !ofRaft {
 			break
 		}
 	}

@@ -98,7 +98,7 @@ func (l *Log) openNewest(s *survey) error {
 		return err
 	}
 	if !s.scanned {
-		l.indexed = seg.end
+		seg.recoveryPoint = seg.end
 		if seg.points, seg.aborted, err = l.activePoints(s, seg, file); err != nil {
 			file.Close()
 			return err
@@ -110,6 +110,7 @@ func (l *Log) openNewest(s *survey) error {
 	}
 	l.files.release(h) // the cache has it
 	l.alloc = s.sizes[filepath.Base(seg.path)]
+	l.indexed, seg.allocated = seg.recoveryPoint, l.alloc
 	return nil
 }
 
@@ -154,6 +155,7 @@ func (l *Log) verifyNewestCheckpoint(s *survey) error {
 	if len(b) <= startCheckpointMax {
 		l.starting = &startCheckpoint{info: info, decoded: c, encoded: b}
 	}
+	defer l.Reserve(2 * wholeChunk)() // stateAt may read the checkpoint's entry
 	term, next, err := l.stateAt(info.index)
 	if err != nil {
 		return err
@@ -216,7 +218,7 @@ func (l *Log) cutBehind(seg *segment) error {
 	if err := h.file.Truncate(seg.end); err != nil {
 		return err
 	}
-	l.alloc = seg.end
+	l.alloc, seg.allocated = seg.end, seg.end
 	if err := h.file.Sync(); err != nil {
 		return fmt.Errorf("fsync of %s: %w", seg.path, err)
 	}

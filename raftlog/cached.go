@@ -1,6 +1,16 @@
 package raftlog
 
-import "github.com/flotilla-log/flotilla/proto/record"
+import (
+	"github.com/hashicorp/raft"
+
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// GetCached is GetLog for an entry in the tail cache, and returns false for any other.
+func (l *Log) GetCached(index uint64, out *raft.Log) bool {
+	cached, _, _ := l.getCached(Index(index), out)
+	return cached
+}
 
 // ReadCached is ReadBatches for a caller that must not wait for the disk. ok is false unless the tail cache has records
 // to return. ReadBatches then has the answer, or the error.

@@ -38,7 +38,7 @@ func (l *Log) Close() error {
 // it removes the index before.
 func (l *Log) finish() error {
 	seg := l.active()
-	if seg == nil || l.indexed == seg.end {
+	if seg == nil || seg.recoveryPoint == seg.end && l.alloc <= seg.end {
 		return nil // nothing has changed since the index was written
 	}
 	h := l.files.get(seg)

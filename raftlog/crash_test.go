@@ -55,6 +55,7 @@ func TestCrashesWithJournal(t *testing.T) {
 		"truncate with flush=os": TestCrashTruncateUnderOS,
 		"copied segments":        TestCrashCopySealed,
 		"flush":                  TestCrashFlush,
+		"recovery points":        TestCrashRecoveryPoints,
 	} {
 		t.Run(name, test)
 	}

@@ -12,18 +12,18 @@ func TestFileBudget(t *testing.T) {
 	waitIndexes(l)
 	for range 2 {
 		l.UseFileBudget(budget)
-		if n := fs.open.Load(); n > openSegmentsMax+1 {
+		if n := fs.open.Load(); n > filesKept+1 {
 			t.Fatalf("%d files are open in an idle log", n)
 		}
 		if got, err := contents(l); err != nil || len(got) != 60 {
 			t.Fatalf("%d entries, %v", len(got), err)
 		}
 		l.UseFileBudget(budget)
-		if n := fs.open.Load(); n != openSegmentsMax+1+extra {
+		if n := fs.open.Load(); n != filesKept+1+extra {
 			t.Fatalf("%d files are open", n)
 		}
 	}
-	if err := l.Close(); err != nil || !budget.bytes.TryAcquire(extra*fileCostMin) {
+	if err := l.Close(); err != nil || budget.used.Load() != 0 {
 		t.Fatalf("the budget was not returned: %v", err)
 	}
 }

@@ -1,22 +1,23 @@
 package raftlog
 
 import (
+	"container/list"
+	"slices"
 	"sync"
 
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
 )
-
-// openSegmentsMax is how many sealed segments one log keeps open for its readers.
-const openSegmentsMax = 4
 
 // handle is an open segment file. It stays open while somebody holds a reference, the cache being one of the holders.
 type handle struct {
 	seg    *segment
 	file   vfs.File
 	refs   int
-	pinned bool   // the active segment's: not evicted
-	refund func() // set while a FileBudget keeps it open
-	idle   bool   // not read since Log.UseFileBudget
+	cache  *fileCache
+	budget *FileBudget   // nil while the file is pinned, as the active segment's is
+	place  *list.Element // in the budget
+	cost   int64         // charged to the budget
+	idle   bool          // not read since Log.UseFileBudget
 	// Of a sealed segment, from its files.
 	points  sparse
 	aborted abortedList
@@ -27,7 +28,7 @@ type fileCache struct {
 	mu     sync.Mutex
 	open   []*handle // used last at the end
 	shut   bool
-	budget *FileBudget // nil: none
+	budget *FileBudget // of the sealed ones
 }
 
 // get returns a reference to the open file of a segment, or nil.
@@ -48,12 +49,15 @@ func (c *fileCache) hold(seg *segment) (release func()) {
 }
 
 func (c *fileCache) find(seg *segment) *handle {
-	for i, h := range c.open {
+	for i, h := range slices.Backward(c.open) {
 		if h.seg == seg {
 			copy(c.open[i:], c.open[i+1:])
 			c.open[len(c.open)-1] = h
 			h.refs++
 			h.idle = false
+			if h.budget != nil {
+				h.budget.touch(h)
+			}
 			return h
 		}
 	}
@@ -87,30 +91,48 @@ func (c *fileCache) add(seg *segment, file vfs.File, points sparse, list aborted
 		file.Close()
 		return h, nil
 	}
-	h := &handle{seg: seg, file: file, points: points, aborted: list, refs: 2, pinned: pinned}
+	h := &handle{seg: seg, file: file, points: points, aborted: list, refs: 2, cache: c}
 	c.open = append(c.open, h)
-	c.evict()
+	if !pinned {
+		c.budget.charge(h)
+	}
 	return h, nil
 }
 
-// evict closes the longest unused sealed segments above the limit.
-func (c *fileCache) evict() {
-	n := 0
-	for i := len(c.open) - 1; i >= 0; i-- {
-		if c.open[i].pinned || c.open[i].refund != nil {
-			continue
-		}
-		if n++; n > openSegmentsMax && !c.budget.charge(c.open[i]) {
-			c.forget(i)
-		}
+// evict forgets a sealed segment, unless that has happened already. Its file is closed outside the lock.
+func (c *fileCache) evict(h *handle) {
+	if held := c.takeOut(h); held {
+		c.release(h)
 	}
+}
+
+// takeOut passes the cache's reference to the caller, if the cache still has one.
+func (c *fileCache) takeOut(h *handle) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	i := slices.Index(c.open, h)
+	if i < 0 {
+		return false
+	}
+	h.refs++
+	c.forget(i)
+	return true
+}
+
+// enforceBudgets follows each addition of a sealed segment. The caller does not hold mu.
+func (l *Log) enforceBudgets() {
+	l.files.mu.Lock()
+	files := l.files.budget
+	l.files.mu.Unlock()
+	files.enforce()
+	l.tail.budget.enforce()
 }
 
 func (c *fileCache) forget(i int) {
 	h := c.open[i]
-	c.open = append(c.open[:i], c.open[i+1:]...)
-	if h.refund != nil {
-		h.refund()
+	c.open = slices.Delete(c.open, i, i+1)
+	if h.budget != nil {
+		h.budget.refund(h)
 	}
 	if h.refs--; h.refs == 0 {
 		h.file.Close()
@@ -133,8 +155,9 @@ func (c *fileCache) release(h *handle) {
 func (c *fileCache) unpin(h *handle) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	h.pinned = false
-	c.evict()
+	if h.budget == nil && slices.Contains(c.open, h) {
+		c.budget.charge(h)
+	}
 }
 
 // drop forgets a segment; its file is closed when its last reader is done.

@@ -63,7 +63,7 @@ type Log struct {
 	alloc     int64 // size of the active file with what was preallocated
 	truncated bool  // by a conflict, and nothing was stored since: raft may remember entries that are gone
 	failedGen bool  // a write was undone: the next frames need a generation of their own
-	indexed   int64 // where the active segment ends by its index file; 0: there is none, or an old one
+	indexed   int64 // where the active segment may end by its index file; 0: there is none, or an old one
 
 	starting *startCheckpoint // until ServeFollowers; with adm
 

@@ -468,10 +468,10 @@ func TestFewFilesOpen(t *testing.T) {
 			t.Fatalf("%d entries, %v", len(got), err)
 		}
 	}
-	if n := fs.open.Load(); n > openSegmentsMax+1 {
+	if n := fs.open.Load(); n > filesKept+1 {
 		t.Fatalf("%d files are open", n)
 	}
-	if n := fs.most.Load(); n > openSegmentsMax+4 {
+	if n := fs.most.Load(); n > filesKept+4 {
 		t.Fatalf("%d files were open at once", n)
 	}
 	if err := l.Close(); err != nil {

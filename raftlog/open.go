@@ -24,7 +24,8 @@ func Open(opts Options) (*Log, error) {
 		rewriting: newGate(), adm: newGate(), wmu: newGate(), smu: newGate(),
 		fs: opts.FS, dir: filepath.Clean(opts.Dir), logger: opts.Logger, now: opts.Now, maxEntry: opts.MaxEntryBytes,
 		onFailure: opts.OnFailure, onSync: opts.OnSync, onRepair: opts.OnRepair, priority: opts.Priority,
-		tail: tailCache{limit: opts.TailCacheBytes, budget: opts.TailBudget, recycle: opts.Recycle},
+		tail:  tailCache{limit: opts.TailCacheBytes, budget: opts.TailBudget, recycle: opts.Recycle},
+		files: fileCache{budget: &opts.TailBudget.files},
 	}
 	l.settings.Store(&settings{opts.SegmentBytes, opts.SegmentAge, opts.Durability})
 	l.lock, err = l.fs.Lock(l.path(lockName))
@@ -68,6 +69,7 @@ func (l *Log) recover() error {
 	if s.fresh {
 		return l.begin()
 	}
+	s.reserve = l.Reserve
 	if err := s.check(); err != nil {
 		return err
 	}
@@ -90,8 +92,10 @@ type survey struct {
 	dir   string
 	fresh bool // there is no log yet
 
+	reserve func(bytes int64) (release func()) // Log.Reserve; nil: scans do not wait
+
 	start     startRecord
-	closed    *indexRecord      // the newest segment as it was when the log was last closed in order, if that is known
+	closed    *indexRecord      // the newest segment at the last orderly close or recovery point, if that is known
 	cut       *cutRecord        // a truncation to complete
 	sizes     map[string]int64  // of all files, by name
 	small     map[string][]byte // files that were read whole, by name

@@ -2,7 +2,6 @@ package raftlog
 
 import (
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -37,7 +36,7 @@ type Options struct {
 	// TailCacheBytes bounds the newest entries kept in memory. They are shared with the caller of StoreLogs, not
 	// copied. 0 means 4 MiB, below 0 none.
 	TailCacheBytes int64
-	// TailBudget bounds them together with those of other logs; nil means that there are no others.
+	// TailBudget bounds them and the open sealed segments, together with those of other logs; nil: there are no others.
 	TailBudget *TailBudget
 	// Recycle gets those buffers of OwnBuffer that nothing refers to any more. It must neither block nor call the log.
 	// It may be nil.
@@ -75,7 +74,7 @@ func (o Options) withDefaults() (Options, error) {
 		o.TailCacheBytes = DefaultTailCacheBytes
 	}
 	if o.TailBudget == nil {
-		o.TailBudget = NewTailBudget(math.MaxInt64)
+		o.TailBudget = newPrivateBudget()
 	}
 	if o.MaxEntryBytes == 0 {
 		o.MaxEntryBytes = DefaultMaxEntryBytes

@@ -142,6 +142,7 @@ func (l *Log) acquire(seg *segment) (*handle, error) {
 		file.Close()
 		return nil, err
 	}
+	defer l.enforceBudgets()
 	return l.files.put(seg, file, points, list, false)
 }
 
@@ -238,6 +239,12 @@ type cursors struct {
 func (c *cursors) put(p place, at point) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	for i := range c.slots {
+		if c.slots[i].seg == nil {
+			c.slots[i] = cursor{p.seg, p.version, at}
+			return
+		}
+	}
 	c.slots[c.oldest] = cursor{p.seg, p.version, at}
 	c.oldest = (c.oldest + 1) % len(c.slots)
 }

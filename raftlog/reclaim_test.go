@@ -66,7 +66,7 @@ func (f slowClose) Close() error {
 
 // TestLastReaderHoldsUpNobody: closing a removed segment takes long, and appends need the cache meanwhile.
 func TestLastReaderHoldsUpNobody(t *testing.T) {
-	var c fileCache
+	c := fileCache{budget: NewFileBudget(0)}
 	seg, free := &segment{}, false
 	h, _ := c.put(seg, slowClose{meanwhile: func() {
 		if free = c.mu.TryLock(); free {

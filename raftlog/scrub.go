@@ -23,19 +23,34 @@ const scrubStep = 256 << 10
 // Segments are read without a lock; those that retention or raft removes meanwhile are left out. What the operating
 // system has cached is taken from there, so that damage below the cache shows in a later scrub.
 func (l *Log) Scrub(ctx context.Context, pace func(ctx context.Context, bytes int) error) error {
+	return l.ScrubAfter(ctx, 0, pace, func(Index) {})
+}
+
+// ScrubAfter is Scrub without the sealed segments that end at or before an index. It calls checked with the last index
+// of each sealed segment that it has finished, so that an interrupted scrub can go on from there.
+func (l *Log) ScrubAfter(
+	ctx context.Context, after Index, pace func(ctx context.Context, bytes int) error, checked func(Index),
+) error {
 	if err := l.scrubHeads(ctx, pace); err != nil {
 		return err
 	}
 	l.mu.RLock()
 	segs := slices.Clone(l.segs)
 	l.mu.RUnlock()
-	for _, seg := range segs {
+	for i, seg := range segs {
+		sealed := i+1 < len(segs)
+		if sealed && segs[i+1].header.first-1 <= after {
+			continue
+		}
 		err := l.retryMoved(func() error { return l.scrubSegment(ctx, seg, pace) })
 		if err != nil {
 			return l.readFailed(err)
 		}
 		if err := l.scrubIndex(seg); err != nil {
 			return err
+		}
+		if sealed {
+			checked(segs[i+1].header.first - 1)
 		}
 	}
 	return nil

@@ -214,3 +214,20 @@ func readMem(t *testing.T, mem *vfs.Mem, name string) []byte {
 	}
 	return b
 }
+
+func TestScrubAfterSkipsWhatWasChecked(t *testing.T) {
+	mem := newMem(t)
+	l := mustOpen(t, testOptions(mem))
+	defer l.Close()
+	fill(t, l, 20, 900)
+	segs := l.Segments()
+	flip(t, mem, numbered(segs[0].FirstIndex, segmentExt), 500)
+	flip(t, mem, numbered(segs[2].FirstIndex, segmentExt), 500)
+	var checked []Index
+	err := l.ScrubAfter(t.Context(), segs[0].LastIndex, func(context.Context, int) error { return nil },
+		func(i Index) { checked = append(checked, i) })
+	var damage *DamageError
+	if !errors.As(err, &damage) || len(checked) != 1 || checked[0] != segs[1].LastIndex {
+		t.Errorf("checked up to %v, then %v", checked, err)
+	}
+}

@@ -140,9 +140,15 @@ func CopySealed(opts Options, from SealedFiles, read func(f SealedFile, offset i
 	if err != nil {
 		return err
 	}
-	for _, f := range from.Segments {
+	for i, f := range from.Segments {
 		if err := l.copySegment(f, read); err != nil {
 			return fmt.Errorf("%s: copying the segment from entry %d on: %w", l.dir, f.First, err)
+		}
+		if i == 0 {
+			continue
+		}
+		if err := l.indexCopied(from.Segments[i-1]); err != nil {
+			return err
 		}
 	}
 	// Checkpoints come after all segments, oldest first. So a crash leaves none whose entries are missing.
@@ -151,7 +157,7 @@ func CopySealed(opts Options, from SealedFiles, read func(f SealedFile, offset i
 			return err
 		}
 	}
-	if l, err = Open(opts); err != nil { // it reads and verifies all of them, as they have no index
+	if l, err = Open(opts); err != nil { // it reads and verifies the last segment, which has no index
 		return err
 	}
 	// The other log may be compacted beyond these files. What follows may come from a leader whose log is not.
@@ -209,6 +215,31 @@ func (l *Log) copySegment(f SealedFile, read func(SealedFile, int64) ([]byte, er
 		return err
 	}
 	return syncDir(l.fs, l.dir)
+}
+
+// indexCopied verifies a copied segment and writes its index. Open would do that too, but with the indexes of all
+// segments in memory at once. The next segment has to be durable already, because the index says that there is one.
+func (l *Log) indexCopied(f SealedFile) error {
+	path := l.path(numbered(f.First, segmentExt))
+	file, err := l.fs.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	head, err := readUpTo(file, segmentHeaderSize)
+	if err != nil {
+		return err
+	}
+	header, err := decodeSegmentHeader(head)
+	if err != nil || header.first != f.First {
+		return &DamageError{File: path, Reason: "its header is not that of the segment that was to be copied"}
+	}
+	seg := newSegment(l.dir, header)
+	scanned, err := scanSealed(seg, file, f.Bytes)
+	if err != nil {
+		return err
+	}
+	return l.writeIndex(seg, scanned.record(true), scanned.points, scanned.aborted)
 }
 
 // fillSegment writes what is read, and syncs it now and then, as one sync of a whole segment would hold up those of

@@ -61,14 +61,17 @@ type segment struct {
 	aborted    abortedList
 	abortedSum abortedSum
 
+	// Of the active segment: where a scan after a crash begins (0: at the first frame), and about where it ends.
+	recoveryPoint, allocated int64
+
 	// journaled is the file that has the unsynced frames, if it is behind a journal.
 	journaled vfs.JournaledFile
 	prepared  []preparedFlush // ascending
 
-	// configurations are those that recovery found when it scanned the segment, up to scannedTo; nil
+	// configurations are those that recovery found when it scanned the segment from scannedFrom to scannedTo; nil
 	// if it did not, and once raft runs.
-	configurations []Index
-	scannedTo      Index
+	configurations         []Index
+	scannedFrom, scannedTo Index
 }
 
 func newSegment(dir string, h segmentHeader) *segment {
@@ -117,6 +120,7 @@ func (s *segment) restore(r indexRecord) {
 	s.last, s.lastTerm, s.next, s.maxTS, s.end, s.gen, s.sealed = r.last, r.lastTerm, r.nextOffset, r.maxTS, r.end,
 		r.generation, r.sealed
 	s.synced, s.abortedSum = r.end, r.aborted
+	s.recoveryPoint, s.allocated = 0, 0
 }
 
 // info is the segment as users see it.

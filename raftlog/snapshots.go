@@ -36,7 +36,7 @@ func (l *Log) NoConfiguration(index uint64) bool {
 	defer l.mu.RUnlock()
 	i := Index(index)
 	for _, s := range l.segs {
-		if s.configurations != nil && s.header.first <= i && i <= s.scannedTo {
+		if s.configurations != nil && s.scannedFrom <= i && i <= s.scannedTo {
 			_, found := slices.BinarySearch(s.configurations, i)
 			return !found
 		}

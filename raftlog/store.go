@@ -17,7 +17,7 @@ import (
 
 const (
 	// Preallocation goes in steps that grow with the segment, so that a hundred idle logs do not reserve a hundred
-	// segments. After a crash, recovery reads what was preallocated.
+	// segments. After a crash, recovery reads what was preallocated, so a recovery point makes the steps small again.
 	preallocateMin = 16 << 10
 	preallocateMax = 16 << 20
 	// firstBlock is what a segment has on the disk for its header in any case. It is enough for a new log, which
@@ -206,6 +206,7 @@ func (l *Log) publish(h *handle, frames []frame, logs []*raft.Log, synced int64)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	seg := h.seg
+	seg.allocated = l.alloc
 	seg.journaled, _ = h.file.(vfs.JournaledFile)
 	for i, f := range frames {
 		seg.note(f)
@@ -238,6 +239,7 @@ func (l *Log) undoWrite(h *handle, cause error) error {
 func (l *Log) syncFailed(h *handle, cause error) error {
 	err := fmt.Errorf("fsync of %s: %w", h.seg.path, cause)
 	if l.indexed == h.seg.end {
+		l.background.Wait() // the index of a recovery point may be being written
 		if rerr := removeIfThere(l.fs, h.seg.idxPath); rerr != nil {
 			return l.poison(fmt.Errorf("%w (and its index cannot be removed: %w)", err, rerr))
 		}
@@ -381,6 +383,7 @@ func (l *Log) seal(seg *segment) {
 		l.dropPoints(seg, h, points, list)
 	}
 	l.files.unpin(h)
+	l.enforceBudgets()
 }
 
 // dropPoints moves a sealed segment's index from the segment to its open file, with which it goes.
@@ -401,7 +404,10 @@ func (l *Log) preallocate(h *handle, end, segmentBytes int64) error {
 	if end > math.MaxUint32 {
 		return fmt.Errorf("%w: the segment would pass 4 GiB", ErrTooLarge)
 	}
-	ahead := max(end, min(end+min(max(end, preallocateMin), preallocateMax), segmentBytes))
+	l.mu.RLock()
+	recent := max(end-h.seg.recoveryPoint, preallocateKept)
+	l.mu.RUnlock()
+	ahead := max(end, min(end+min(max(end, preallocateMin), recent, preallocateMax), segmentBytes))
 	err := h.file.Preallocate(l.alloc, ahead-l.alloc)
 	if err != nil && ahead > end {
 		l.truncateActive(h, l.alloc) // a failed one may have got a part

@@ -65,7 +65,7 @@ func (s *survey) checkSealed(seg, next *segment, deep bool) error {
 	}
 	defer file.Close()
 	was := *seg
-	if bad, err := seg.rebuild(file, size); err != nil {
+	if bad, err := s.rebuild(seg, file, size); err != nil {
 		return err
 	} else if only, last, err := zeros(file, seg.end, size); err != nil {
 		return seg.readError(seg.end, err)
@@ -85,10 +85,25 @@ func (s *survey) checkSealed(seg, next *segment, deep bool) error {
 }
 
 // rebuild scans the frames of a segment into it, up to the first position without one, and says why there is none.
-func (s *segment) rebuild(file io.ReaderAt, size int64) (*badFrame, error) {
-	s.restore(newSegment("", s.header).record(false))
-	s.points, s.aborted, s.configurations = nil, nil, []Index{}
-	sc := s.scanAll(file, size)
+func (s *survey) rebuild(seg *segment, file io.ReaderAt, size int64) (*badFrame, error) {
+	seg.restore(newSegment("", seg.header).record(false))
+	seg.points, seg.aborted = nil, nil
+	return s.scanRest(seg, file, size)
+}
+
+// scanRest is rebuild for the frames after those that the segment has. The rest of the file may be a single frame, so
+// scanRest reserves memory for all of it.
+func (s *survey) scanRest(seg *segment, file io.ReaderAt, size int64) (*badFrame, error) {
+	if s.reserve != nil {
+		defer s.reserve(max(size-seg.end, wholeChunk))()
+	}
+	return seg.extend(file, size)
+}
+
+func (s *segment) extend(file io.ReaderAt, size int64) (*badFrame, error) {
+	s.configurations, s.scannedFrom, s.scannedTo = []Index{}, s.last+1, s.last
+	sc := s.scan(file, point{index: s.last + 1, offset: s.next, pos: uint32(s.end)}, size, wholeChunk)
+	sc.term, sc.gen = s.lastTerm, s.gen
 	defer sc.close()
 	for {
 		f, err := sc.read()
@@ -128,7 +143,7 @@ func (s *survey) checkNewest(seg *segment, deep bool) error {
 		return err
 	}
 	defer file.Close()
-	bad, err := seg.rebuild(file, size)
+	bad, err := s.scanNewest(seg, file, size, deep)
 	if err != nil {
 		return err
 	}
@@ -162,8 +177,8 @@ func (s *survey) checkClosed(seg *segment) error {
 	if seg.end < c.end || seg.end == c.end &&
 		(seg.last != c.last || seg.lastTerm != c.lastTerm || seg.next != c.nextOffset) {
 		return seg.damage(seg.end,
-			"the log was closed cleanly with last index %d at byte %d, and now the valid entries end here with %d", c.last,
-			c.end, seg.last)
+			"the log was closed cleanly or synced with last index %d at byte %d, and now the valid entries end here with %d",
+			c.last, c.end, seg.last)
 	}
 	return nil
 }

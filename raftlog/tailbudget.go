@@ -1,19 +1,38 @@
 package raftlog
 
 import (
+	"context"
+	"math"
+	"math/bits"
 	"sync"
 	"sync/atomic"
+
+	"golang.org/x/sync/semaphore"
 )
 
 // tailKept is how many bytes of its newest entries a log keeps whatever the others need. A leader looks up the last
 // entry whenever it tells a follower that nothing is new, and on an idle partition that entry is small.
 const tailKept = 4 << 10
 
-// TailBudget bounds the tail caches of several logs together. When they exceed it, each drops its older half. So the
-// logs that are written to have the memory, and an idle one soon has 4 KiB. It is safe for concurrent use.
+const (
+	// filesBytesMax bounds the part of a budget that sealed segments take. It allows 512 descriptors.
+	filesBytesMax = 512 * fileCostMin
+	// squeezeFactor is by how much a budget shrinks while memory is short.
+	squeezeFactor = 8
+	// reservableMin is what Log.Reserve can grant at a time however small the budget is.
+	reservableMin = 4 << 20
+)
+
+// TailBudget bounds what several logs keep in memory and could read again: their tail caches, and their open sealed
+// segments with the indexes. When these exceed it, each tail and the list of segments drop their older half. So the
+// logs that are in use have the memory, and an idle one soon has 4 KiB. Segments take at most half of the budget, so
+// readers of old records cannot displace all new ones. It is safe for concurrent use.
 type TailBudget struct {
-	limit int64
-	used  atomic.Int64 // by all caches, beyond tailKept each
+	size     int64
+	limit    atomic.Int64 // size, or less while squeezed
+	used     atomic.Int64 // by all tail caches, beyond tailKept each
+	files    FileBudget
+	reserved *semaphore.Weighted // see Log.Reserve
 
 	mu   sync.Mutex // before Log.mu
 	logs map[*Log]struct{}
@@ -21,7 +40,48 @@ type TailBudget struct {
 
 // NewTailBudget makes a budget of so many bytes, besides the 4 KiB of each log.
 func NewTailBudget(bytes int64) *TailBudget {
-	return &TailBudget{limit: bytes, logs: map[*Log]struct{}{}}
+	b := &TailBudget{size: bytes, reserved: semaphore.NewWeighted(max(bytes, reservableMin)), logs: map[*Log]struct{}{}}
+	b.Squeeze(false)
+	return b
+}
+
+// newPrivateBudget is for a log that shares none. Options.TailCacheBytes and filesKept bound that log.
+func newPrivateBudget() *TailBudget {
+	b := NewTailBudget(math.MaxInt64)
+	b.files.limit.Store(0)
+	return b
+}
+
+// Used returns how many bytes are cached, and how many may be at the moment.
+func (b *TailBudget) Used() (bytes, limit int64) {
+	return b.used.Load() + b.files.used.Load(), b.limit.Load()
+}
+
+// Squeeze shrinks the budget to an eighth while memory is short, or gives it its size back.
+func (b *TailBudget) Squeeze(short bool) {
+	limit := b.size
+	if short {
+		limit /= squeezeFactor
+	}
+	b.limit.Store(limit)
+	b.files.limit.Store(min(limit/2, filesBytesMax))
+	b.files.enforce()
+	for range bits.Len(squeezeFactor) { // each round halves
+		b.enforce()
+	}
+}
+
+// Reserve waits until the caller may read so many bytes into memory for a recovery or a replay. All logs of a
+// TailBudget together reserve at most its size. One caller counts for at most half, so it cannot stop the others alone.
+// A log with Options.Priority does not wait. The caller must not reserve again before it has called release.
+func (l *Log) Reserve(bytes int64) (release func()) {
+	if l.priority {
+		return func() {}
+	}
+	b := l.tail.budget
+	bytes = min(bytes, max(b.size, reservableMin)/2)
+	_ = b.reserved.Acquire(context.Background(), bytes) // it fails only when its context ends
+	return func() { b.reserved.Release(bytes) }
 }
 
 func (b *TailBudget) join(l *Log) {
@@ -43,16 +103,28 @@ func (b *TailBudget) leave(l *Log) {
 // enforce halves all caches if they are too large together. The caller holds no log's mu. While one caller is at it,
 // the others go on without waiting.
 func (b *TailBudget) enforce() {
-	if b.used.Load() <= b.limit || !b.mu.TryLock() {
-		return
+	if halved := b.halveTails(); halved {
+		b.files.shrink(b.files.used.Load() / 2)
+	}
+}
+
+// exceeded leaves the tails their half even if the last few segments take more than the other.
+func (b *TailBudget) exceeded() bool {
+	return b.used.Load()+min(b.files.used.Load(), b.files.limit.Load()) > b.limit.Load()
+}
+
+func (b *TailBudget) halveTails() bool {
+	if !b.exceeded() || !b.mu.TryLock() {
+		return false
 	}
 	defer b.mu.Unlock()
-	if b.used.Load() <= b.limit {
-		return
+	if !b.exceeded() {
+		return false
 	}
 	for l := range b.logs {
 		l.halveTail()
 	}
+	return true
 }
 
 func (l *Log) halveTail() {

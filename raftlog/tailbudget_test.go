@@ -89,3 +89,51 @@ func TestUnneededEntriesLeaveTheTail(t *testing.T) {
 		t.Errorf("the entries differ from those that were stored (%v)", err)
 	}
 }
+
+// Sealed segments count against the budget of all logs, however many logs are read.
+func TestSealedSegmentsShareTheBudget(t *testing.T) {
+	const logs, files = 12, 8
+	fs, budget := &countingFS{FS: newMem(t)}, NewTailBudget(2*files*fileCostMin)
+	t.Cleanup(func() {
+		if used, _ := budget.Used(); used != 0 || fs.open.Load() != 0 {
+			t.Errorf("closed logs hold %d bytes and %d files", used, fs.open.Load())
+		}
+	})
+	var wg sync.WaitGroup
+	for i := range logs {
+		opts := testOptions(fs)
+		opts.Dir, opts.TailBudget = fmt.Sprint(testDir, i), budget
+		l := mustOpen(t, opts)
+		t.Cleanup(func() { l.Close() })
+		wg.Go(func() {
+			want := fill(t, l, 20, 2000)
+			waitIndexes(l)
+			mustContain(t, l, want)
+		})
+	}
+	wg.Wait()
+	if n := fs.open.Load() - logs; n > files || n <= filesKept {
+		t.Errorf("%d sealed segments are open, want about %d", n, files)
+	}
+	budget.Squeeze(true)
+	if n := fs.open.Load() - logs; n != filesKept {
+		t.Errorf("%d sealed segments are open while memory is short", n)
+	}
+}
+
+func TestSqueezedBudgetShrinksAndRecovers(t *testing.T) {
+	const size = 256 << 10
+	budget := NewTailBudget(size)
+	l := budgetedLogs(t, budget, 1)[0]
+	for range 2 {
+		fill(t, l, 170, 1000)
+		if used, _ := budget.Used(); used < size/2 {
+			t.Errorf("%d bytes are cached, of %d", used, size)
+		}
+		budget.Squeeze(true)
+		if used, _ := budget.Used(); used > size/squeezeFactor {
+			t.Errorf("%d bytes are cached while memory is short", used)
+		}
+		budget.Squeeze(false)
+	}
+}

@@ -57,7 +57,9 @@ func (l *Log) giveBack() bool {
 	if err := l.truncateActive(h, seg.end); err != nil {
 		return false
 	}
-	l.alloc = seg.end
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.alloc, seg.allocated = seg.end, seg.end
 	return true
 }
 
