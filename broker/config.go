@@ -250,6 +250,7 @@ type MemoryLimits struct {
 	InflightBytes int64
 	// TailCacheBytes over all partitions, for the newest entries: up to 4 MiB of each that is written to. Each keeps
 	// 4 KiB besides. Default 128 MiB.
+	// The indexes of sealed segments that are being read take up to half of it.
 	TailCacheBytes int64
 	// MaxMessageBytes is the most that a topic's max.message.bytes may be, and with some room the size limit of a gRPC
 	// message. Default 32 MiB, which is also the most: no partition takes a longer entry.

@@ -31,6 +31,7 @@ var (
 //	journal.log  small writes to the replicas' files, until those are synced
 //	partitions/  one directory per replica; see package replicas
 //	audit.log    who did what, unless --audit-log puts it elsewhere; see package audit
+//	scrub.json   how far the scrub has come; see package replicas
 //	probe.tmp    exists for a moment while the disk is measured; see package health
 //	stable.db    terms and votes of the first release, unused after the migration; see package migrate
 const (
@@ -41,6 +42,7 @@ const (
 	journalFile   = "journal.log"
 	partitionsDir = "partitions"
 	probeFile     = "probe.tmp"
+	scrubFile     = "scrub.json"
 )
 
 // lockDataDir makes the directory and takes its lock, which the operating system releases with the process, however it

@@ -313,6 +313,7 @@ func (b *Broker) openReplicas(context.Context) error {
 			PreferredAfter: t.PreferredAfter, RetentionEvery: b.cfg.Seams.RetentionEvery,
 		},
 		ScrubEvery: b.cfg.Scrub.Every, ScrubRate: b.admin.ScrubRate, CompareEvery: b.cfg.CompareEvery,
+		ScrubFS: b.cfg.Seams.FS, ScrubFile: filepath.Join(b.cfg.DataDir, scrubFile),
 		Compaction: replicas.Compaction{
 			Every: b.cfg.Compaction.Every, MemoryBytes: b.cfg.Compaction.MemoryBytes, Rate: b.admin.CompactRate,
 		},
@@ -329,6 +330,9 @@ func (b *Broker) openReplicas(context.Context) error {
 	b.replicas = m
 	b.closers = append(b.closers, m.Close, b.records.Close) // reads end before their replicas close
 	m.Start()
+	if b.overload != nil {
+		b.wg.Go(func() { b.yieldLogCache(b.ctx) })
+	}
 	return nil
 }
 

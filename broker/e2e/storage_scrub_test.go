@@ -50,3 +50,49 @@ func TestScrubRepairs(t *testing.T) {
 		t.Errorf("%d records of 10", len(got))
 	}
 }
+
+// A pass goes on after a restart, and the time from which the alert counts stays until a pass has ended.
+func TestScrubResumes(t *testing.T) {
+	t.Parallel()
+	const (
+		since     = "flotilla_scrub_pending_since_timestamp_seconds"
+		completed = "flotilla_scrub_last_completed_timestamp_seconds"
+		verified  = "flotilla_scrub_bytes_total"
+		size      = 60_000 // of a record, and so of a segment
+	)
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: withMetrics})
+	c.CreateTopic("t", 1, 1, "segment.bytes", "65536")
+	for range 100 {
+		c.Produce("t", 0, strings.Repeat("x", size))
+	}
+	first := metricsOf(c, 1)[since]
+	restart := func(rate int64, every time.Duration) {
+		c.Stop(1)
+		c.Restart(1, func(cfg *broker.Config) { cfg.Scrub = broker.ScrubConfig{BytesPerSecond: rate, Every: every} })
+	}
+	await := func(name string, least float64) (all map[string]float64) {
+		c.Eventually(name, func() error {
+			all = metricsOf(c, 1)
+			if all[name] < least {
+				return fmt.Errorf("%v, want %v", all[name], least)
+			}
+			return nil
+		})
+		return all
+	}
+	restart(size, time.Millisecond)
+	await(verified, 3*size)
+
+	restart(1, time.Millisecond)
+	got := await(verified, 1)
+	if got["flotilla_scrub_pass_bytes"]-got[verified] < size || got[since] != first || first == 0 {
+		t.Errorf("the pass is at %v bytes, and pending since %v, not %v", got["flotilla_scrub_pass_bytes"], got[since], first)
+	}
+
+	restart(1<<30, time.Millisecond)
+	await(completed, 1)
+	restart(1, time.Hour)
+	if got := metricsOf(c, 1); got[completed] == 0 || got[since] <= first {
+		t.Errorf("completed at %v, and pending since %v", got[completed], got[since])
+	}
+}

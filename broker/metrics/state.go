@@ -46,6 +46,9 @@ type State struct {
 	InflightBytes, InflightLimit  int64
 	ScrubDone, ScrubTotal         int64     // bytes of the pass under way
 	ScrubbedAt                    time.Time // when the last whole pass ended
+	ScrubPendingSince             time.Time // the same, or the first start; zero: scrubbing is off
+	LogCacheBytes, LogCacheLimit  int64
+	RecoveryBytes                 int64
 	Connections                   map[string]int
 	RefusedConnections            map[string]int64
 	Groups                        map[string]int // coordinated here, by state
@@ -174,12 +177,18 @@ var (
 		"Bytes verified by the current scrub pass; 0 between passes.")
 	descScrubTotal = desc("scrub_pass_total_bytes", "Total bytes to verify in the current scrub pass.")
 	descScrubbed   = desc("scrub_last_completed_timestamp_seconds",
-		"Completion time of the last scrub pass; 0 if none has completed since startup.")
-	descConns    = desc("connections", "Open connections by listener.", "listener")
-	descRefused  = desc("connections_refused_total", "Connections refused at a limit or a share of it.", "listener")
-	descGroups   = desc("groups", "Consumer groups coordinated here, by state.", "state")
-	descMembers  = desc("group_members", "Members of consumer groups coordinated by this broker.")
-	descGroupLag = desc("consumergroup_lag", "Consumer group lag in records, by topic.",
+		"Completion time of the last scrub pass; 0 if none has completed.")
+	descScrubPending = desc("scrub_pending_since_timestamp_seconds",
+		"Completion time of the last scrub pass, or time of the first start if none has completed; 0 if disabled.")
+	descLogCache    = desc("memory_log_cache_bytes", "Bytes of recent entries and of segment indexes in the log cache.")
+	descLogCacheMax = desc("memory_log_cache_limit_bytes",
+		"Limit of the log cache: --tail-cache-bytes, or an eighth of that while memory is short.")
+	descRecoveryBytes = desc("disk_recovery_bytes", "Bytes of logs that a start after a crash would scan and replay.")
+	descConns         = desc("connections", "Open connections by listener.", "listener")
+	descRefused       = desc("connections_refused_total", "Connections refused at a limit or a share of it.", "listener")
+	descGroups        = desc("groups", "Consumer groups coordinated here, by state.", "state")
+	descMembers       = desc("group_members", "Members of consumer groups coordinated by this broker.")
+	descGroupLag      = desc("consumergroup_lag", "Consumer group lag in records, by topic.",
 		"consumergroup", "topic")
 	descGroupTime = desc("consumergroup_lag_seconds",
 		"Consumer group lag in seconds: the age of the oldest unconsumed record.",
@@ -366,6 +375,10 @@ func (c *stateCollector) resources(e emitter, s State) {
 		at = float64(s.ScrubbedAt.UnixMilli()) / 1000
 	}
 	e.gauge(descScrubbed, at)
+	e.gauge(descScrubPending, float64(max(s.ScrubPendingSince.Unix(), 0)))
+	e.gauge(descLogCache, float64(s.LogCacheBytes))
+	e.gauge(descLogCacheMax, float64(s.LogCacheLimit))
+	e.gauge(descRecoveryBytes, float64(s.RecoveryBytes))
 	for listener, n := range s.Connections {
 		e.gauge(descConns, float64(n), listener)
 	}

@@ -41,7 +41,7 @@ type Config struct {
 	Guard       *wallclock.Guard // of Now
 
 	InflightBytes  int64 // of appends, over all replicas
-	TailCacheBytes int64 // of the newest entries, over all replicas
+	TailCacheBytes int64 // of the newest entries and the indexes of sealed segments, over all replicas
 	DiskReserve    int64 // free space below which nothing is appended
 	Timing         Timing
 	Compaction     Compaction
@@ -93,6 +93,9 @@ type Config struct {
 	// TopicScopedServices says that the services of data partitions depend only on their own topic, its groups and
 	// dead-letter topics. They are then not told about other topics.
 	TopicScopedServices bool
+	// ScrubFile on ScrubFS keeps the scrub's progress over a restart. ScrubFS may be nil.
+	ScrubFS   vfs.FS
+	ScrubFile string
 }
 
 // Timing is how long things take.

@@ -109,8 +109,12 @@ func New(cfg Config) (*Manager, error) {
 	if err := m.fs().MkdirAll(m.dir); err != nil {
 		return nil, fmt.Errorf("making %s: %w", m.dir, err)
 	}
+	m.loadScrub()
 	return m, nil
 }
+
+// SqueezeCache shrinks the cache of all replicas while memory is short, or gives it its size back.
+func (m *Manager) SqueezeCache(short bool) { m.tail.Squeeze(short) }
 
 // Start opens the replicas that are here.
 func (m *Manager) Start() {
@@ -122,7 +126,7 @@ func (m *Manager) Start() {
 // compact.
 func (m *Manager) Tend() {
 	m.handleCalls()
-	for _, loop := range []func(){m.scrub, m.compareLoop, m.leaveFullDisk, m.compactLoop} {
+	for _, loop := range []func(){m.scrub, m.saveScrub, m.compareLoop, m.leaveFullDisk, m.compactLoop, m.boundRecovery} {
 		m.loops.Go(loop)
 	}
 }

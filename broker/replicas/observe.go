@@ -20,7 +20,8 @@ func (m *Manager) Observe(s *metrics.State) {
 		s.DiskFree = free
 	}
 	s.InflightBytes, s.InflightLimit = m.budget.Used()
-	s.ScrubDone, s.ScrubTotal, s.ScrubbedAt = m.scrubbing.progress()
+	s.LogCacheBytes, s.LogCacheLimit = m.tail.Used()
+	m.scrubbing.observe(s, m.cfg.ScrubRate != nil && m.cfg.ScrubRate() >= 0)
 	now, short := time.Now(), m.diskShort()
 	for _, h := range m.All() {
 		s.Suspended += len(h.suspensions())
@@ -40,6 +41,7 @@ func (m *Manager) Observe(s *metrics.State) {
 		if !s.DiskFull && (short || r.ShortOfSpace()) && r.StorageFull() != nil {
 			s.DiskFull = true
 		}
+		s.RecoveryBytes += r.RecoveryBytes()
 		p := h.observe(r.Status(), now)
 		backlog := h.backlog(r)
 		p.Compacted, p.Dirty, p.DirtyPart = backlog.Compacts, backlog.DirtyBytes, backlog.Ratio()

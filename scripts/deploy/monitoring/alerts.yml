@@ -89,7 +89,7 @@ groups:
           summary: "p99 disk sync latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
           runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotilladiskslow
       - alert: FlotillaCheckLate
-        expr: time() - (flotilla_scrub_last_completed_timestamp_seconds > 0) > 7 * 86400
+        expr: time() - (flotilla_scrub_pending_since_timestamp_seconds > 0) > 7 * 86400
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has not completed a scrub for a week"

@@ -86,8 +86,9 @@ tests:
   - interval: 1h
     name: the background check does not get through
     input_series:
-      - {series: 'flotilla_scrub_last_completed_timestamp_seconds{job="f", instance="a"}', values: '3600x200'}
-      - {series: 'flotilla_scrub_last_completed_timestamp_seconds{job="f", instance="new"}', values: '0x200'}
+      - {series: 'flotilla_scrub_pending_since_timestamp_seconds{job="f", instance="a"}', values: '3600x200'}
+      - {series: 'flotilla_scrub_pending_since_timestamp_seconds{job="f", instance="recent"}', values: '3600x100 360000x100'}
+      - {series: 'flotilla_scrub_pending_since_timestamp_seconds{job="f", instance="off"}', values: '0x200'}
     promql_expr_test:
       - expr: 'count by (instance) (ALERTS{alertname="FlotillaCheckLate"})'
         eval_time: 192h

@@ -247,7 +247,7 @@ func (o *brokerOptions) registerLimits(fs *pflag.FlagSet) {
 		"maximum bytes of unacknowledged batches before producers get backpressure")
 	fs.Var(&o.requests, "request-bytes", "memory for client requests, shared by all protocols")
 	fs.Var(&o.tailCache, "tail-cache-bytes",
-		"size of the in-memory cache of recent log entries, shared by all partitions")
+		"size of the in-memory cache of recent log entries and segment indexes, shared by all partitions")
 	fs.Var(&o.maxMessage, "max-message-bytes", "upper limit for a topic's max.message.bytes")
 	fs.Var(&o.fetch, "fetch-bytes", "maximum size of a fetch response")
 	fs.Var(&o.catchUp, "catch-up-bytes-per-second",
