@@ -80,8 +80,8 @@ func TestScrubResumes(t *testing.T) {
 		})
 		return all
 	}
-	restart(size, time.Millisecond)
-	await(verified, 3*size)
+	restart(2*size, time.Millisecond)
+	await(verified, 6*size) // the checkpoints come first, and are as large as about three segments
 
 	restart(1, time.Millisecond)
 	got := await(verified, 1)

@@ -14,7 +14,7 @@ import (
 
 const (
 	// recoveryBytesMax is that bound.
-	recoveryBytesMax = 1 << 30
+	recoveryBytesMax = 768 << 20
 	// recoveryBytesMin is the least that is worth writing an index and a checkpoint.
 	recoveryBytesMin = 256 << 10
 	// recoveryEvery is the pause between two looks at the sum.

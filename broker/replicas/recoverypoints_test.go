@@ -11,9 +11,9 @@ func TestDueForRecoveryPoint(t *testing.T) {
 		costs []recoveryCost
 		want  int
 	}{
-		"within the bound":  {each(8, 128<<20), 0},
-		"many replicas":     {each(2000, 64<<20), 2000 - 16},
-		"the largest first": {append(each(1000, 1<<20), each(1, 100<<20)...), 1},
+		"within the bound":  {each(6, 128<<20), 0},
+		"many replicas":     {each(2000, 64<<20), 2000 - 12},
+		"the largest first": {append(each(700, 1<<20), each(1, 100<<20)...), 1},
 		"not worthwhile":    {each(10_000, recoveryBytesMin-1), 0},
 	} {
 		if got := len(dueForRecoveryPoint(c.costs)); got != c.want {
