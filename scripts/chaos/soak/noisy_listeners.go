@@ -91,7 +91,7 @@ func (n *noisyTenant) pushListeners() {
 	}
 	n.loop(time.Second, func(i int) error { // a slow machine may not finish a round
 		l := all[(int(n.seed%uint64(len(all)))+i)%len(all)]
-		err := n.occupy(n.ctx, l.addr, 1100, l.login, 3*time.Second)
+		err := n.occupy(n.ctx, l.addr, 2100, l.login, 3*time.Second)
 		if i%4 == 2 {
 			err = errors.Join(err, n.fillAll(all))
 		}

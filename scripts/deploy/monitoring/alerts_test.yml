@@ -298,6 +298,19 @@ tests:
         exp_samples:
           - {labels: '{alertname="FlotillaTableUpsertUncertain", topic="grown"}', value: 1}
   - interval: 1m
+    name: refused connections raise an alert until they stop
+    input_series:
+      - {series: 'flotilla_connections_refused_total{job="j", instance="a", listener="kafka"}', values: '0x5 9x30'}
+      - {series: 'flotilla_connections_refused_total{job="j", instance="a", listener="mqtt"}', values: '0x36'}
+    promql_expr_test:
+      - expr: count by (alertname, listener) (ALERTS{alertstate="firing"})
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="FlotillaConnectionsRefused", listener="kafka"}', value: 1}
+      - expr: count by (alertname, listener) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: []
+  - interval: 1m
     name: the counters of tables move between brokers, and restart after a drop
     input_series:
       - {series: 'flotilla_table_error_rows_total{job="j", instance="a", topic="bad"}', values: '0x10 5x90'}

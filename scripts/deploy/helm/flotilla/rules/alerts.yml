@@ -68,6 +68,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} detected replica divergence"
           runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillareplicasdiffer
+      - alert: FlotillaConnectionsRefused
+        expr: increase(flotilla_connections_refused_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses {{ $labels.listener }} connections at its connection limit"
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillaconnectionsrefused
       - alert: FlotillaPanicRecovered
         expr: increase(flotilla_recovered_panics_total[1h]) > 0
         labels: {severity: warning}
