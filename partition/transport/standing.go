@@ -19,7 +19,7 @@ const (
 	InService Standing = iota
 	SetAside           // its replicas stand for election after all others
 	Deposed            // followers that are in service replace its leaders
-	Hung               // it can store no term or vote: all followers replace its leaders, and it does not stand
+	Hung               // it may store no term or vote: all followers replace its leaders, and it stands last
 )
 
 // uncommittedMax is how long a leader may go on with claims without committing an entry that a follower has stored.

@@ -48,19 +48,6 @@ var unavoidable = []rule{
 // expectedFailures lists known faults of the broker. Remove an entry with its fault.
 var expectedFailures = []rule{
 	{
-		reason:       "A worker that does not read its socket during a long task is disconnected as stalled.",
-		applications: "amqp-pika-worker", events: "backlog", harms: []harm{disconnection, duplicate},
-	},
-	{
-		reason:       "The responses to slow consumers fill the memory for fetches, so other consumers wait.",
-		applications: "go|kafka-.*", events: "backlog", harms: []harm{longWait}, text: "^(received|commits):",
-		sporadic: true,
-	},
-	{
-		reason:       "Slow consumers are disconnected when their responses have filled the memory for fetches.",
-		applications: "kafka-java-replay", events: "backlog", harms: []harm{disconnection}, sporadic: true,
-	},
-	{
 		reason:       "An election repeats the delayed messages that the former leader was moving.",
 		applications: "amqp-delayed", events: faultEvents, harms: []harm{duplicate}, text: "stored twice",
 		sporadic: true,
