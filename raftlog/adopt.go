@@ -155,7 +155,7 @@ func (l *Log) verifyNewestCheckpoint(s *survey) error {
 	if len(b) <= startCheckpointMax {
 		l.starting = &startCheckpoint{info: info, decoded: c, encoded: b}
 	}
-	defer l.Reserve(2 * wholeChunk)() // stateAt may read the checkpoint's entry
+	defer l.reserveScan(2 * wholeChunk)() // stateAt may read the checkpoint's entry
 	term, next, err := l.stateAt(info.index)
 	if err != nil {
 		return err

@@ -69,7 +69,7 @@ func (l *Log) recover() error {
 	if s.fresh {
 		return l.begin()
 	}
-	s.reserve = l.Reserve
+	s.reserve = l.reserveScan
 	if err := s.check(); err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ const (
 )
 
 // TailBudget bounds what several logs keep in memory and could read again: their tail caches, and their open sealed
-// segments with the indexes. When these exceed it, each tail and the list of segments drop their older half. So the
+// segments with the indexes. When these exceed it, each tail drops its older half, and old segments close. So the
 // logs that are in use have the memory, and an idle one soon has 4 KiB. Segments take at most half of the budget, so
 // readers of old records cannot displace all new ones. It is safe for concurrent use.
 type TailBudget struct {
@@ -33,6 +33,7 @@ type TailBudget struct {
 	used     atomic.Int64 // by all tail caches, beyond tailKept each
 	files    FileBudget
 	reserved *semaphore.Weighted // see Log.Reserve
+	scanned  *semaphore.Weighted // the same for the scans of logs that open
 
 	mu   sync.Mutex // before Log.mu
 	logs map[*Log]struct{}
@@ -41,6 +42,7 @@ type TailBudget struct {
 // NewTailBudget makes a budget of so many bytes, besides the 4 KiB of each log.
 func NewTailBudget(bytes int64) *TailBudget {
 	b := &TailBudget{size: bytes, reserved: semaphore.NewWeighted(max(bytes, reservableMin)), logs: map[*Log]struct{}{}}
+	b.scanned = semaphore.NewWeighted(max(bytes, reservableMin))
 	b.Squeeze(false)
 	return b
 }
@@ -71,17 +73,26 @@ func (b *TailBudget) Squeeze(short bool) {
 	}
 }
 
-// Reserve waits until the caller may read so many bytes into memory for a recovery or a replay. All logs of a
+// Reserve waits until the caller may read so many bytes into memory for a replay. All logs of a
 // TailBudget together reserve at most its size. One caller counts for at most half, so it cannot stop the others alone.
 // A log with Options.Priority does not wait. The caller must not reserve again before it has called release.
 func (l *Log) Reserve(bytes int64) (release func()) {
+	return l.reserveFrom(l.tail.budget.reserved, bytes)
+}
+
+// reserveScan is Reserve with a bound of its own, so that no open log waits behind the scans of a whole start.
+func (l *Log) reserveScan(bytes int64) (release func()) {
+	return l.reserveFrom(l.tail.budget.scanned, bytes)
+}
+
+func (l *Log) reserveFrom(room *semaphore.Weighted, bytes int64) (release func()) {
 	if l.priority {
 		return func() {}
 	}
 	b := l.tail.budget
 	bytes = min(bytes, max(b.size, reservableMin)/2)
-	_ = b.reserved.Acquire(context.Background(), bytes) // it fails only when its context ends
-	return func() { b.reserved.Release(bytes) }
+	_ = room.Acquire(context.Background(), bytes) // it fails only when its context ends
+	return func() { room.Release(bytes) }
 }
 
 func (b *TailBudget) join(l *Log) {
@@ -104,7 +115,7 @@ func (b *TailBudget) leave(l *Log) {
 // the others go on without waiting.
 func (b *TailBudget) enforce() {
 	if halved := b.halveTails(); halved {
-		b.files.shrink(b.files.used.Load() / 2)
+		b.files.shrink(b.files.limit.Load() / 2) // writers must not displace all indexes that readers use
 	}
 }
 
