@@ -93,15 +93,18 @@ func (m *Machine) chargeTo(l *pool.Ledger) {
 // reserve makes room for an event until release is called. An event that adds nothing always passes.
 func (t *term) reserve(ctx context.Context, ev Event) (release func(), err error) {
 	var need int64
+	var established bool
 	t.machine.view(ev.groupID(), func(g *group) {
 		if g != nil {
 			need = g.growth(ev)
+			established = g.offsetCount > 0 && len(g.members) > 0
 		} else if creates(ev) {
 			need = newGroupGrowth(ev, t.machine.logs.of(ev.groupID()))
 		}
 	})
 	release, err = t.ledger.Reserve(ctx, ev.groupID(), need)
-	if ev.kind() == kindTxnCommit { // any other error is fatal to a producer, which reports its timeout
+	// Any other error would end a running consumer or producer. Those retry, and report their timeouts.
+	if established || ev.kind() == kindTxnCommit {
 		err = pool.Passing(err)
 	}
 	return release, err

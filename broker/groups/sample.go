@@ -70,7 +70,8 @@ func (g *Groups) Lags(ctx context.Context) []metrics.Lag {
 	previous := cmp.Or(g.lastSample.Swap(nil), new(lagMemory))
 	running, stopped := g.groupUses()
 	topics := topicSamples{}
-	chosen := chooseLags(g.furthestBehind(ctx, running, topics), g.lastStopped(ctx, stopped, topics))
+	sortStopped(stopped, previous.lags)
+	chosen := chooseLags(g.furthestBehind(ctx, running, topics), g.firstLags(ctx, stopped, topics))
 	if len(chosen) == 0 {
 		return nil
 	}
@@ -115,9 +116,20 @@ func (g *Groups) furthestBehind(ctx context.Context, uses []groupUse, topics top
 	return kept
 }
 
-// lastStopped returns the lags of the groups that were used last, in order.
-func (g *Groups) lastStopped(ctx context.Context, uses []groupUse, topics topicSamples) (kept []*topicLag) {
-	slices.SortFunc(uses, func(x, y groupUse) int { return cmp.Or(y.last.Compare(x.last), cmp.Compare(x.name, y.name)) })
+// sortStopped puts the groups first that had the largest lags in the previous sample, so that their alerts go on. The
+// groups that were used last follow.
+func sortStopped(uses []groupUse, previous []metrics.Lag) {
+	behind := map[string]int64{}
+	for _, l := range previous[:min(len(previous), metrics.LagsMax/4)] {
+		behind[l.Group] = max(behind[l.Group], l.Records)
+	}
+	slices.SortFunc(uses, func(x, y groupUse) int {
+		return cmp.Or(cmp.Compare(behind[y.name], behind[x.name]), y.last.Compare(x.last), cmp.Compare(x.name, y.name))
+	})
+}
+
+// firstLags returns the lags of the first groups, in order.
+func (g *Groups) firstLags(ctx context.Context, uses []groupUse, topics topicSamples) (kept []*topicLag) {
 	uses = uses[:min(len(uses), metrics.LagsMax)]
 	for len(uses) > 0 && len(kept) < metrics.LagsMax {
 		var batch []*topicLag
