@@ -12,6 +12,8 @@ import (
 type waiter struct {
 	bytes int64
 	ready chan struct{}
+	// passed is what TryAcquireAhead has granted while this waiter was the first.
+	passed int64
 }
 
 // limit is the size, or less while the broker's total is short. The shares shrink in proportion.
@@ -88,7 +90,7 @@ func (b *Budget) enqueue(n int64) *list.Element {
 		b.used.Add(n)
 		return nil
 	}
-	place := b.waiters.PushBack(&waiter{n, make(chan struct{})})
+	place := b.waiters.PushBack(&waiter{bytes: n, ready: make(chan struct{})})
 	s.queued[b] = struct{}{}
 	b.admit()
 	s.startChecks()

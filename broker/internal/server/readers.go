@@ -35,16 +35,24 @@ func (b *Budget) TryAcquireAhead(n int64) bool {
 			return false
 		}
 	}
+	for level := b; level != nil; level = level.parent {
+		if first := level.waiters.Front(); first != nil {
+			first.Value.(*waiter).passed += n
+		}
+	}
 	b.take(n)
 	return true
 }
 
-// mayPass needs budgetShares.mu. A waiter that needs nearly the whole Budget is not passed, or it might wait for ever.
+// mayPass needs budgetShares.mu. A waiter is not passed if it needs nearly the whole Budget, or if as much has passed
+// it already. It might otherwise wait for ever.
 func (b *Budget) mayPass(n int64) bool {
 	limit := b.limit()
 	extra := limit / aheadShare
-	if first := b.waiters.Front(); first != nil && first.Value.(*waiter).bytes > limit-extra {
-		return false
+	if first := b.waiters.Front(); first != nil {
+		if w := first.Value.(*waiter); max(w.bytes, w.passed) > limit-extra {
+			return false
+		}
 	}
 	return n <= extra && b.used.Load()+n <= limit+extra
 }

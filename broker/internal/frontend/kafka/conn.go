@@ -60,6 +60,8 @@ type conn struct {
 
 	// start is the buffer for a request's size and header. It belongs to read.
 	start [fixedHeader]byte
+	// afterFetch says that the previous request was a fetch. It belongs to read.
+	afterFetch bool
 	// listening says that read waits for a request, and so would notice at once if the client hung up.
 	listening atomic.Bool
 	// news wakes write when an answer has become ready, or when processed was set because process has ended.
@@ -255,11 +257,21 @@ func (c *conn) pass() error {
 	if _, ok := r.msg.(*kmsg.OffsetForLeaderEpochRequest); ok {
 		c.validations.arrive()
 	}
-	c.requests <- r // process takes all
+	c.handOn(r)
 	if r.large != nil {
 		return r.large.wait()
 	}
 	return nil
+}
+
+// handOn waits until process takes a request. Behind a fetch, that can last until the client has read the response, so
+// a large request does not keep its memory from others for longer than the stall timeout.
+func (c *conn) handOn(r *request) {
+	if c.afterFetch && r.charged > server.SmallRequest {
+		defer r.memory.Evict(c.nc, c.s.opts.StallTimeout)()
+	}
+	_, c.afterFetch = r.msg.(*kmsg.FetchRequest)
+	c.requests <- r
 }
 
 // next reads one request. It allocates nothing for a request before its size is known to be within the limits.

@@ -204,7 +204,7 @@ func (g *Guard) act(used int64, level Level) {
 	switch {
 	case level == Disconnecting && used > g.tolerated:
 		dropped = choose(clients, excess, (*Client).heavy)
-	case g.rounds > patientRounds && used-weightOf(stalled) <= plan.Budget:
+	case g.rounds > patientRounds && used > g.tolerated && used-weightOf(stalled) <= plan.Budget:
 		dropped = stalled
 	}
 	g.exhausted = level == Disconnecting && weightOf(dropped) < excess
