@@ -65,7 +65,7 @@ func (b *Broker) AwaitSafeStop(ctx context.Context) {
 	}
 }
 
-// stopStates asks the other brokers that run. One that is heard but does not answer counts as behind.
+// stopStates asks the other brokers that run. One that does not answer counts as behind until gossip loses it.
 func (b *Broker) stopStates(ctx context.Context) map[api.BrokerID]stopState {
 	ctx, cancel := context.WithTimeout(ctx, b.cfg.Timing.CallTimeout)
 	defer cancel()
@@ -73,7 +73,7 @@ func (b *Broker) stopStates(ctx context.Context) map[api.BrokerID]stopState {
 	var wg sync.WaitGroup
 	states := map[api.BrokerID]stopState{}
 	for id := range b.node.Latest().Brokers {
-		if id == b.cfg.ID || !b.answers(id) {
+		if id == b.cfg.ID || !b.isAlive(id) {
 			continue
 		}
 		wg.Go(func() {

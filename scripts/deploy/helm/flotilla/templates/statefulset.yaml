@@ -152,6 +152,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
           readinessProbe:
             httpGet: {path: /readyz, port: health}
             periodSeconds: 2
