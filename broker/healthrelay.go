@@ -58,18 +58,26 @@ func (b *Broker) relayVia(to raft.ServerAddress) raft.ServerAddress {
 
 func (b *Broker) linkFailed(id api.BrokerID) bool { return b.healthView().LinkFailed(b.cfg.ID, id) }
 
-// healthyPeer returns a broker in service that has working links to this broker and to another, or api.NoBroker.
+// healthyPeer returns an available broker that this one can call, and that has a working link to another. That may be
+// this broker, for a question to the peer itself. Without such a peer, it returns api.NoBroker.
 func (b *Broker) healthyPeer(other api.BrokerID) api.BrokerID {
-	v := b.healthView()
-	reaches := func(from, to api.BrokerID) bool {
+	v, self := b.healthView(), b.cfg.ID
+	linked := func(from, to api.BrokerID) bool {
 		return from != to && !v.LinkFailed(from, to) && !slices.Contains(v.Of(from).Unreachable, to)
 	}
+	oneWay := api.NoBroker // a peer that cannot connect back, but answers calls
 	for _, r := range b.node.Latest().SortedBrokers() {
-		if !v.Of(r.ID).Unavailable && reaches(b.cfg.ID, r.ID) && reaches(other, r.ID) && b.hears(r.ID) {
+		if r.ID == self || v.Of(r.ID).Unavailable || other != self && !linked(other, r.ID) {
+			continue
+		}
+		if linked(self, r.ID) && b.hears(r.ID) {
 			return r.ID
 		}
+		if contact := b.transport.Contact(metadata.ServerAddress(r.ID)); contact.Outbound && !contact.Stalled {
+			oneWay = r.ID
+		}
 	}
-	return api.NoBroker
+	return oneWay
 }
 
 // toldLeader implements route.Config.ToldLeader.
@@ -128,6 +136,9 @@ func (b *Broker) askForLeaders() map[transport.GroupID]api.BrokerID {
 
 func (b *Broker) relayWorks() bool {
 	beyond := peers.Select(b.node.Latest(), b.linkFailed)
+	if peer := b.healthyPeer(b.cfg.ID); peer == api.NoBroker || b.linkFailed(peer) { // no broker could call this one
+		return false
+	}
 	for _, answer := range peers.AskAll(b.ctx, b.route.Peers, methodHears, beyond, relayTimeout, b.cfg.ID) {
 		if answer.Err != nil {
 			return false

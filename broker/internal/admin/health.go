@@ -48,7 +48,7 @@ func (ad *Admin) isKnownSick(id api.BrokerID) bool {
 
 // dropStaleLeaders removes the leaders that this broker cannot confirm while it gets no changes of the metadata.
 func (ad *Admin) dropStaleLeaders(m *api.Metadata) {
-	if !ad.cfg.Health().Of(ad.route.ID).Unavailable || ad.cfg.Answers(m.Controller) {
+	if !ad.cfg.Health().Of(ad.route.ID).Diverts || ad.cfg.Answers(m.Controller) {
 		return
 	}
 	for i := range m.Topics {

@@ -33,7 +33,8 @@ const (
 // Func returns the state of a broker without blocking.
 type Func func(api.BrokerID) State
 
-// OfPartition returns the state that a majority of a partition's replicas, and its leader on record, have at least.
+// OfPartition returns the state that a majority of a partition's replicas have at least. Its leader counts no more than
+// the others: that majority replaces a dead one, and calls are relayed to one behind a failed link.
 func (f Func) OfPartition(p *metadata.Partition) State {
 	if p == nil || len(p.Replicas) == 0 {
 		return Absent
@@ -43,11 +44,7 @@ func (f Func) OfPartition(p *metadata.Partition) State {
 		states[i] = f(r.Broker)
 	}
 	slices.Sort(states)
-	quorum := states[(len(states)-1)/2]
-	if p.Leader == api.NoBroker {
-		return quorum
-	}
-	return min(quorum, f(p.Leader))
+	return states[(len(states)-1)/2]
 }
 
 const (

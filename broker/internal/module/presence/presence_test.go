@@ -84,7 +84,7 @@ func TestPartition(t *testing.T) {
 		}
 	}
 	p.Leader = 1
-	if got := of.OfPartition(&p); got != Absent {
+	if got := of.OfPartition(&p); got != Stalled {
 		t.Errorf("the state with an absent leader is %d", got)
 	}
 }

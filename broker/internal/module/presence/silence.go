@@ -9,7 +9,7 @@ const (
 	// HeardTimeout is how long a lease lasts without a renewal in any case. It is shorter than the time for which a
 	// request of another client waits for the end of the lease.
 	HeardTimeout = 45 * time.Second
-	// HolderTimeout is how long a broker keeps its clients without a renewal, while the leader and its quorum are
+	// HolderTimeout is how long a broker keeps its clients without a renewal, while a quorum of replicas is
 	// Heard. No other broker is likely to serve them better, and a new leader does not count the time before its
 	// election against the lease.
 	HolderTimeout = 2 * time.Minute

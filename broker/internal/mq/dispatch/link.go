@@ -179,11 +179,20 @@ func (l *link) transmit(frames []frame, size int) bool {
 			l.refusedSince = time.Time{}
 			return true
 		}
-		if l.hasExited(err) || time.Since(began) > peerTimeout || !wake.Pause(l.d.ctx, pause) {
+		if l.hasExited(err) || time.Since(began) > l.patience() || !wake.Pause(l.d.ctx, pause) {
 			l.d.route.Logger.Debug("queue consumers lost contact with a broker", "broker", l.peer, "error", err)
 			return false
 		}
 	}
+}
+
+// patience is how long a batch is retried. A sick broker that has closed its listeners has no consumers to wait for,
+// although it may keep its lease.
+func (l *link) patience() time.Duration {
+	if r := l.d.route; r.Closed != nil && r.LinkFailed != nil && r.Closed(l.peer) && r.LinkFailed(l.peer) {
+		return 0
+	}
+	return peerTimeout
 }
 
 func (l *link) session() session { return session{l.d.process, l.gaps.Load()} }
