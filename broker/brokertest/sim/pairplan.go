@@ -29,6 +29,9 @@ var pairScenarios = []Plan{
 		Then: &Step{At: 40 * second, Fault: "crash", What: "a"}}),
 	pairPlan("stuck-sync-then-crash", 3, Step{Fault: "stuck-sync", What: "c", For: time.Minute,
 		Then: &Step{At: 40 * second, Fault: "crash", What: "b"}}),
+	pairPlan("cannot-be-called", 3, Step{Fault: "blocked-links", What: "a>c b>c c>b", For: 25 * second}),
+	pairPlan("hanging-disk-then-power-loss", 3, Step{Fault: "hanging-disk", What: "c", For: 35 * second,
+		Then: &Step{At: 11 * second, Fault: "power-loss", What: "a"}}),
 	pairPlan("half-without-power", 6, Step{Fault: "power-loss", What: "abc", For: 30 * second}),
 }
 
