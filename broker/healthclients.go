@@ -20,6 +20,7 @@ func (b *Broker) divertClients(own *health.Report) {
 		}
 	}
 	for protocol, front := range b.fronts {
+		front.HoldMetadata(own.Holds)
 		switch {
 		case protocol.Audience == server.Leased:
 			front.Divert(refusal, false)

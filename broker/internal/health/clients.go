@@ -20,6 +20,8 @@ const (
 type Treatment struct {
 	// Unready says that it fails its readiness check.
 	Unready bool
+	// Holds says that it delays its answers about topics, because it misses their changes.
+	Holds bool
 	// Refuses says that it takes no new clients whose requests it would have to forward.
 	Refuses bool
 	// Diverts says that it ends the requests of such clients, unless their connections have state.
@@ -33,7 +35,8 @@ func (u *rule) treatClients(o *observation, r *Report) {
 	u.unable = lasted(u.unable, o.othersServeBetter(r))
 	catchingUp := r.Unavailable && !r.Fault.preventsService()
 	r.Diverts = u.unable > ClientGrace || catchingUp && u.last.Diverts
-	r.DropsWaiting = u.unable > ClientGrace && r.Fault != CutOff // a broker that is cut off has no evidence
+	r.DropsWaiting = u.unable > ClientGrace && (r.Fault != CutOff || o.hearsOfMajority())
+	r.Holds = r.StoresNothing() || catchingUp && u.last.Holds
 	r.KeepsLeases = u.unable <= staleMax && !(catchingUp && u.last.EndsLeases())
 	r.Closed = r.Diverts && (r.StoresNothing() || !o.leads)
 	r.Refuses = r.Diverts || r.Aside && r.Fault > Recovering && !r.Fault.preventsService()
@@ -44,6 +47,15 @@ func (u *rule) treatClients(o *observation, r *Report) {
 // StoresNothing reports whether the broker is set aside, and completes no sync. With only some files stuck, it can
 // still serve the partitions that no other broker can take.
 func (r *Report) StoresNothing() bool { return r.Aside && r.Fault == HungDisk && r.Latency == 0 }
+
+// hearsOfMajority reports whether most brokers say that they serve. A broker that cannot call them may still hear that.
+func (o *observation) hearsOfMajority() bool {
+	serving := 0
+	for _, r := range o.others {
+		serving += oneIf(!r.Unavailable)
+	}
+	return 2*serving > o.brokers
+}
 
 // othersServeBetter reports whether the broker cannot serve some requests, which other brokers probably can.
 func (o *observation) othersServeBetter(r *Report) bool {

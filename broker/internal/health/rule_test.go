@@ -24,12 +24,12 @@ func TestHangingDisk(t *testing.T) {
 	}
 	sick.latency = 0
 	m.step()
-	if !sick.own.Closed {
+	if !sick.own.Closed || !sick.own.Holds {
 		t.Error("a broker whose disk hangs keeps clients")
 	}
 	sick.hangs = false
 	m.stays(holdMin, 2)
-	if sick.own.Unavailable {
+	if sick.own.Unavailable || sick.own.Holds {
 		t.Error("a broker that has recovered is unavailable")
 	}
 	m.within(step)

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"net"
 	"time"
 
@@ -80,6 +81,20 @@ func (s *Server) CloseWaiting(before Waits) Waits {
 		}
 	})
 	return after
+}
+
+// metadataHoldMax bounds the wait of AwaitMetadata. By then, a sick broker has usually sent the client elsewhere.
+const metadataHoldMax = 8 * time.Second
+
+// HoldMetadata sets whether AwaitMetadata waits.
+func (s *Server) HoldMetadata(hold bool) { s.holdsMetadata.Store(hold) }
+
+// AwaitMetadata waits while the broker is known to miss changes of the metadata. A client would otherwise not find the
+// partitions that it has just created.
+func (s *Server) AwaitMetadata(ctx context.Context) {
+	for began := time.Now(); s.holdsMetadata.Load() && ctx.Err() == nil && time.Since(began) < metadataHoldMax; {
+		Pause(ctx, 100*time.Millisecond)
+	}
 }
 
 // CloseAll closes all connections. It does not block.

@@ -93,10 +93,11 @@ type Server struct {
 	// Pools report the protocol's own memory to the metrics. A protocol may add to them.
 	Pools []func() pool.Usage
 
-	diverted    atomic.Pointer[diversion] // nil: clients are served
-	stop, abort context.CancelFunc
-	mu          sync.Mutex // orders Serve and Stop
-	wg          sync.WaitGroup
+	diverted      atomic.Pointer[diversion] // nil: clients are served
+	holdsMetadata atomic.Bool
+	stop, abort   context.CancelFunc
+	mu            sync.Mutex // orders Serve and Stop
+	wg            sync.WaitGroup
 }
 
 // ClientInfo is a connection as api.Clients reports it.

@@ -26,6 +26,7 @@ func (s *service) metadata(ctx context.Context, r *request, req *kmsg.MetadataRe
 			refused = s.autoCreate(ctx, s.createOffsetsTopic(ctx, names))
 		}
 	}
+	r.conn.s.front.AwaitMetadata(ctx)
 	m, synced := s.current(ctx, names)
 	if len(m.Brokers) == 0 {
 		// This broker has just started. The client would take an answer for a cluster without brokers and topics. Without
