@@ -58,26 +58,31 @@ func (b *Broker) relayVia(to raft.ServerAddress) raft.ServerAddress {
 
 func (b *Broker) linkFailed(id api.BrokerID) bool { return b.healthView().LinkFailed(b.cfg.ID, id) }
 
-// healthyPeer returns an available broker that this one can call, and that has a working link to another. That may be
-// this broker, for a question to the peer itself. Without such a peer, it returns api.NoBroker.
+// healthyPeer returns a broker that this one can call, and that has a working link to another. With this broker as the
+// other, the peer is to answer by itself, and must be available. Without such a peer, it returns api.NoBroker.
 func (b *Broker) healthyPeer(other api.BrokerID) api.BrokerID {
 	v, self := b.healthView(), b.cfg.ID
 	linked := func(from, to api.BrokerID) bool {
 		return from != to && !v.LinkFailed(from, to) && !slices.Contains(v.Of(from).Unreachable, to)
 	}
-	oneWay := api.NoBroker // a peer that cannot connect back, but answers calls
+	fallback := api.NoBroker // a peer that answers calls, but is sick itself or cannot connect back
 	for _, r := range b.node.Latest().SortedBrokers() {
-		if r.ID == self || v.Of(r.ID).Unavailable || other != self && !linked(other, r.ID) {
+		available := !v.Of(r.ID).Unavailable
+		suits := available
+		if other != self {
+			suits = linked(other, r.ID)
+		}
+		if r.ID == self || !suits {
 			continue
 		}
-		if linked(self, r.ID) && b.hears(r.ID) {
+		if available && linked(self, r.ID) && b.hears(r.ID) {
 			return r.ID
 		}
 		if contact := b.transport.Contact(metadata.ServerAddress(r.ID)); contact.Outbound && !contact.Stalled {
-			oneWay = r.ID
+			fallback = r.ID
 		}
 	}
-	return oneWay
+	return fallback
 }
 
 // toldLeader implements route.Config.ToldLeader.

@@ -32,6 +32,8 @@ var pairScenarios = []Plan{
 	pairPlan("cannot-be-called", 3, Step{Fault: "blocked-links", What: "a>c b>c c>b", For: 25 * second}),
 	pairPlan("hanging-disk-then-power-loss", 3, Step{Fault: "hanging-disk", What: "c", For: 35 * second,
 		Then: &Step{At: 11 * second, Fault: "power-loss", What: "a"}}),
+	pairPlan("link-then-hanging-disk", 3, Step{Fault: "cut-links", What: "a>c", For: 28 * second,
+		Then: &Step{At: 4 * second, Fault: "hanging-disk", What: "b"}}),
 	pairPlan("half-without-power", 6, Step{Fault: "power-loss", What: "abc", For: 30 * second}),
 }
 
