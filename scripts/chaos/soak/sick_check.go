@@ -39,6 +39,9 @@ func (e episode) limit(w *workload) time.Duration {
 	if e.kind == isolation && (strings.HasPrefix(name, "amqp") || strings.HasPrefix(name, "mqtt")) {
 		return leaseAim
 	}
+	if e.kind == stuckDisk && strings.HasPrefix(name, "mqtt") { // a session waits for its old connection's writes
+		return leaseAim
+	}
 	return sickAim
 }
 
