@@ -85,6 +85,8 @@ func TestScrubResumes(t *testing.T) {
 
 	restart(1, time.Millisecond)
 	got := await(verified, 1)
+	// One scrape can read the gauge before the pass has begun, and the counter after. At this rate, neither moves on.
+	got = await("flotilla_scrub_pass_bytes", got[verified]+size)
 	if got["flotilla_scrub_pass_bytes"]-got[verified] < size || got[since] != first || first == 0 {
 		t.Errorf("the pass is at %v bytes, and pending since %v, not %v", got["flotilla_scrub_pass_bytes"], got[since], first)
 	}
