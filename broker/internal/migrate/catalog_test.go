@@ -79,7 +79,9 @@ func TestRollingUpgrade(t *testing.T) {
 		ok(t, c.Use(binary))
 		flags[0], flags[1] = "--sqs-addr="+lease.Addrs[i], "--pubsub-addr="+lease.Addrs[3+i]
 		ok(t, c.Start(t.Context(), i))
-		at(i).awaitLevel(level)
+		for j := range 3 { // an earlier release creates no topic until its controller has seen the broker return
+			connect(t, addresses{grpc: c.Addrs()[j], kafka: c.KafkaAddrs()[j]}).awaitLevel(level)
+		}
 	}
 	first := connect(t, addresses{grpc: c.Addrs()[0], kafka: c.KafkaAddrs()[0]})
 	var old feature.Level
