@@ -49,4 +49,5 @@ func TestGoExamples(t *testing.T) {
 	// With more than one package, go build neither links nor writes a binary.
 	goBuild(t, append([]string{"-overlay", overlayFile, "./client"}, packages...)...)
 	t.Logf("compiled %d examples", len(packages))
+	t.Run("OutsideTheCheckout", func(t *testing.T) { buildInOwnModule(t, module) })
 }
