@@ -38,7 +38,7 @@ func pubSubJobs(ctx context.Context, w *workload) error {
 	if err := w.createTopic(ctx, lastingNews, 1, nil); err != nil {
 		return err
 	}
-	return jobs(visit.viaPubSub)(ctx, w)
+	return jobs(visit.viaPubSubLibrary)(ctx, w)
 }
 
 // viaKafkaAdmin creates a topic, adds a partition, and uses that.

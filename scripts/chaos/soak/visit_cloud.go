@@ -1,10 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 
+	"cloud.google.com/go/pubsub/v2"
 	pb "cloud.google.com/go/pubsub/v2/apiv1/pubsubpb"
 	"github.com/aws/aws-sdk-go-v2/service/kinesis"
 	"github.com/aws/aws-sdk-go-v2/service/kinesis/types"
@@ -59,7 +62,17 @@ func (v visit) viaKinesis(ctx context.Context) error {
 }
 
 // viaPubSub deletes a filtered subscription while its stream is open.
-func (v visit) viaPubSub(ctx context.Context) (err error) {
+func (v visit) viaPubSub(ctx context.Context) error { return v.withSubscription(ctx, v.pullOnStream) }
+
+// viaPubSubLibrary receives as applications do: the library opens a stream again when it ends with UNAVAILABLE.
+func (v visit) viaPubSubLibrary(ctx context.Context) error {
+	return v.withSubscription(ctx, v.receiveOne)
+}
+
+// withSubscription creates a filtered subscription with one message, and deletes it after read.
+func (v visit) withSubscription(
+	ctx context.Context, read func(context.Context, *pubsub.Client, string) error,
+) (err error) {
 	const topic = "projects/" + pubsubProject + "/topics/" + lastingNews
 	c, err := newPubSubClient(ctx, v.workload)
 	if err != nil {
@@ -79,7 +92,24 @@ func (v visit) viaPubSub(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	stream, err := api.StreamingPull(ctx)
+	return read(ctx, c, name)
+}
+
+func (v visit) receiveOne(ctx context.Context, c *pubsub.Client, name string) error {
+	receiving, stop := context.WithCancel(ctx)
+	defer stop()
+	var first sync.Once
+	var data string
+	err := c.Subscriber(name).Receive(receiving, func(_ context.Context, m *pubsub.Message) {
+		first.Do(func() { data = string(m.Data) })
+		m.Ack()
+		stop()
+	})
+	return cmp.Or(err, ctx.Err(), v.expect(data))
+}
+
+func (v visit) pullOnStream(ctx context.Context, c *pubsub.Client, name string) error {
+	stream, err := c.SubscriptionAdminClient.StreamingPull(ctx)
 	if err != nil {
 		return err
 	}
