@@ -2,6 +2,7 @@ package acl
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -92,6 +93,8 @@ func TestWaitingCallsAreCheckedAgain(t *testing.T) {
 				}
 			} else if n != 0 || api.CodeOf(err) != want || w.held != 0 {
 				t.Errorf("%s: %d delivered, %d held, %v; want %s", name, n, w.held, err, want)
+			} else if strings.Contains(err.Error(), "password") {
+				t.Errorf("%s: %v; the caller may have a certificate or a token", name, err)
 			}
 		}
 	}

@@ -21,7 +21,7 @@ func WithSession(ctx context.Context, s Session) context.Context {
 // CheckSession returns CodeAuthenticationFailed if the session given to WithSession has been revoked.
 func CheckSession(ctx context.Context) error {
 	if revoked, ok := ctx.Value(revokedKey{}).(func() bool); ok && revoked() {
-		return Errorf(CodeAuthenticationFailed, "the user was deleted or its password was changed: log in again")
+		return Errorf(CodeAuthenticationFailed, "the credentials have expired or were revoked: log in again")
 	}
 	return nil
 }
