@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -37,13 +38,16 @@ type withdrawal struct {
 	atOnce   bool
 	inTenant bool
 	only     string // the listener, if the others have no such withdrawal
-	kept     bool   // nothing is withdrawn, and nothing may end
+	kept     bool   // nothing that is open may end
+	// loginsOnly: only new logins are refused. What logs in with each request is not opened.
+	loginsOnly bool
 }
 
 // brief is the lifetime of a credential that expires. It must cover a login on a busy machine.
 const brief = 15 * time.Second
 
-// withdrawals has every way that the manual names. TestEveryPathIsGuarded covers the removal of permissions.
+// withdrawals has every way that the manual names. TestEveryPathIsGuarded covers the removal of permissions. The
+// lifetimes of Kafka's and the console's sessions withdraw no credential, and have tests of their own.
 var withdrawals = []withdrawal{
 	{name: "certificate expires", issue: certificateFor(brief)},
 	{name: "token expires", issue: tokenFor(brief)},
@@ -52,6 +56,10 @@ var withdrawals = []withdrawal{
 		withdraw: func(h *holder) { must(h.T, h.admin.DeleteUser(h.ctx, h.own)) }},
 	{name: "password changed", issue: (*holder).setPassword, atOnce: true,
 		withdraw: func(h *holder) { must(h.T, errorOf(h.admin.SetPasswordAndKey(h.ctx, h.own, "another"))) }},
+	{name: "password removed", issue: (*holder).setPassword, atOnce: true,
+		withdraw: func(h *holder) { h.manager().want("PUT users/"+h.own, `{"tags":"","password_hash":""}`, 204) }},
+	{name: "user of a RabbitMQ administrator promoted", issue: (*holder).setPasswordByTag, atOnce: true,
+		withdraw: func(h *holder) { h.grant(h.acl(api.OpAlter, api.ResourceCluster, api.ClusterName)) }},
 	{name: "logout", issue: (*holder).setPassword, atOnce: true, only: "console",
 		withdraw: func(h *holder) { must(h.T, h.call("console", "POST /logout", "").try()) }},
 	{name: "tenant of a password deleted", issue: (*holder).setPassword, inTenant: true},
@@ -60,23 +68,28 @@ var withdrawals = []withdrawal{
 	{name: "password kept", issue: (*holder).setPassword, kept: true},
 	{name: "certificate kept", issue: certificateFor(time.Hour), kept: true},
 	{name: "token kept", issue: tokenFor(time.Hour), kept: true},
+	{name: "signing key removed", issue: func(h *holder) { h.sign(h.oldKey, time.Hour) },
+		withdraw: (*holder).removeOldKey, kept: true, loginsOnly: true},
 }
 
-// issuer makes credentials for a broker that trusts two CAs.
+// issuer makes credentials for a broker that trusts two CAs and two signing keys.
 type issuer struct {
 	admin     *client.Admin
 	oldCA     *secure.Authority
 	currentCA []byte
-	signer    jose.Signer
 	tenant    tenancy.Key
+
+	jwksFile           string
+	oldKey, currentKey ed25519.PrivateKey
 }
 
 // holder is a user who has a credential, and a queue with its own name.
 type holder struct {
 	*trial
 	*issuer
-	way withdrawal
-	key tenancy.Key
+	way  withdrawal
+	key  tenancy.Key
+	acls []api.ACL
 
 	password, secretKey, token, cookie string
 }
@@ -142,20 +155,16 @@ func (r running) check(ctx context.Context, t *testing.T) {
 }
 
 func startIssuer(t *testing.T) (*securedBroker, *issuer) {
-	dir, from := t.TempDir(), &issuer{}
-	public, private, err := ed25519.GenerateKey(nil)
-	must(t, err)
-	from.signer, err = jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: private}, nil)
-	must(t, err)
-	keys, err := json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: public}}})
-	must(t, err)
-	must(t, os.WriteFile(filepath.Join(dir, "jwks"), keys, 0o600))
+	dir := t.TempDir()
+	from := &issuer{jwksFile: filepath.Join(dir, "jwks"), oldKey: newSigningKey(t), currentKey: newSigningKey(t)}
+	from.publishKeys(t, from.currentKey, from.oldKey)
+	var err error
 	from.oldCA, _, err = secure.OpenAuthority(dir)
 	must(t, err)
 	old, err := os.ReadFile(filepath.Join(dir, secure.CAFile))
 	must(t, err)
 	b := startSecured(t, func(cfg *broker.Config) {
-		cfg.Tokens = auth.TokenConfig{Keys: filepath.Join(dir, "jwks"), Issuer: "test", Audience: "flotilla"}
+		cfg.Tokens = auth.TokenConfig{Keys: from.jwksFile, Issuer: "test", Audience: "flotilla"}
 		from.currentCA, err = os.ReadFile(filepath.Join(cfg.TLSDir, "..", secure.CAFile))
 		must(t, err)
 		must(t, os.WriteFile(filepath.Join(cfg.TLSDir, secure.CAFile), append(old, from.currentCA...), 0o600))
@@ -184,19 +193,19 @@ func (from *issuer) newHolder(t trial, way withdrawal) *holder {
 	}
 	own := h.key.Qualify(h.own)
 	h.createTopic(own, queueSettings)
-	acls := []api.ACL{h.acl(api.OpAll, api.ResourceTopic, own), h.acl(api.OpAll, api.ResourceGroup, own),
+	h.acls = []api.ACL{h.acl(api.OpAll, api.ResourceTopic, own), h.acl(api.OpAll, api.ResourceGroup, own),
 		h.acl(api.OpRead, api.ResourceTopic, h.key.Qualify("large")), h.acl(api.OpAll, api.ResourceMQTTTopic, own)}
-	for i := range acls {
-		acls[i].Principal = "User:" + own
+	for i := range h.acls {
+		h.acls[i].Principal = "User:" + own
 	}
-	h.grant(acls...)
+	h.grant(h.acls...)
 	return h
 }
 
 func (h *holder) openAll(readers *sync.WaitGroup) (opened []running) {
 	for _, l := range everythingLasting {
 		own := h.withCredential()
-		if h.way.only != "" && h.way.only != l.listener || own.token != "" && takesNoToken[l.listener] {
+		if !h.way.appliesTo(l) || own.token != "" && takesNoToken[l.listener] {
 			continue
 		}
 		r := running{fmt.Sprintf("%s/%s/%s", h.way.name, l.listener, l.name), h.way.kept, make(chan error, 1)}
@@ -214,6 +223,14 @@ func (h *holder) openAll(readers *sync.WaitGroup) (opened []running) {
 		opened = append(opened, r)
 	}
 	return opened
+}
+
+func (w withdrawal) appliesTo(l lasting) bool {
+	hasOnlyRequests := slices.Contains([]string{"registry", "iceberg", "rabbitmq-http", "pulsar-http"}, l.listener)
+	if w.loginsOnly && (hasOnlyRequests || l.name == "long poll") {
+		return false
+	}
+	return w.only == "" || w.only == l.listener
 }
 
 // withCredential returns a copy, which later credentials do not change.
@@ -235,6 +252,28 @@ func (h *holder) setPassword() {
 	h.password = "secret"
 	h.secretKey, err = h.admin.SetPasswordAndKey(h.ctx, h.key.Qualify(h.own), h.password)
 	must(h.T, err)
+	h.logInToConsole()
+}
+
+func (h *holder) manager() manager { return manager{T: h.T, broker: h.broker, config: h.broker.root} }
+
+// setPasswordByTag is setPassword by a user who has only RabbitMQ's tag administrator. That user cannot set the
+// password of a user with ACLs, so the holder is without them meanwhile.
+func (h *holder) setPasswordByTag() {
+	if h.password != "" {
+		return
+	}
+	for _, a := range h.acls {
+		h.revoke(a)
+	}
+	h.manager().add("sponsor", "administrator").add(h.own, "management")
+	h.grant(h.acls...)
+	stored := inspect.Of(h.broker.Broker).Route.Metadata.Latest().Users[h.own].Credentials[api.ScramSHA512]
+	h.password, h.secretKey = "secret", auth.SecretKey(auth.Credential{ServerKey: stored.ServerKey})
+	h.logInToConsole()
+}
+
+func (h *holder) logInToConsole() {
 	c := h.https("console")
 	resp, err := c.client.PostForm(c.site+"/login", map[string][]string{"name": {h.login()}, "password": {h.password}})
 	must(h.T, err)
@@ -260,15 +299,47 @@ func (h *holder) removeOldCA() {
 	must(h.T, os.WriteFile(filepath.Join(h.broker.dir, "1", secure.CAFile), h.currentCA, 0o600))
 }
 
-func tokenFor(lifetime time.Duration) func(*holder) {
-	const clockSkew = 30 * time.Second // the broker accepts a token for that much longer
-	return func(h *holder) {
-		claims := object{"iss": "test", "aud": "flotilla", "sub": h.own, "exp": time.Now().Add(lifetime - clockSkew).Unix()}
-		if h.way.inTenant {
-			claims["flotilla_tenant"] = h.key
-		}
-		var err error
-		h.token, err = jwt.Signed(h.signer).Claims(claims).Serialize()
-		must(h.T, err)
+func newSigningKey(t *testing.T) ed25519.PrivateKey {
+	_, key, err := ed25519.GenerateKey(nil)
+	must(t, err)
+	return key
+}
+
+func (from *issuer) publishKeys(t *testing.T, keys ...ed25519.PrivateKey) {
+	var set jose.JSONWebKeySet
+	for _, key := range keys {
+		set.Keys = append(set.Keys, jose.JSONWebKey{Key: key.Public()})
 	}
+	text, err := json.Marshal(set)
+	must(t, err)
+	must(t, os.WriteFile(from.jwksFile, text, 0o600))
+}
+
+// removeOldKey returns when the broker refuses a login with the holder's token.
+func (h *holder) removeOldKey() {
+	h.publishKeys(h.T, h.currentKey)
+	logIn := h.paced(200*time.Millisecond, h.call("http", "GET /v3/clusters", "").try)
+	var err error
+	for err == nil {
+		err = logIn()
+	}
+	if !strings.Contains(err.Error(), "not signed with a known key") {
+		h.Errorf("a login after the removal of the signing key: %v", err)
+	}
+}
+
+func tokenFor(lifetime time.Duration) func(*holder) {
+	return func(h *holder) { h.sign(h.currentKey, lifetime) }
+}
+
+func (h *holder) sign(key ed25519.PrivateKey, lifetime time.Duration) {
+	const clockSkew = 30 * time.Second // the broker accepts a token for that much longer
+	claims := object{"iss": "test", "aud": "flotilla", "sub": h.own, "exp": time.Now().Add(lifetime - clockSkew).Unix()}
+	if h.way.inTenant {
+		claims["flotilla_tenant"] = h.key
+	}
+	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: key}, nil)
+	must(h.T, err)
+	h.token, err = jwt.Signed(signer).Claims(claims).Serialize()
+	must(h.T, err)
 }
