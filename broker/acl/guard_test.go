@@ -342,3 +342,20 @@ func TestResetLeavesUncheckedTopicsAlone(t *testing.T) {
 		t.Errorf("reset: %t, result %v, %v", *b.reset, resets, err)
 	}
 }
+
+// Whoever may see the settings of a subscription finds its topic among them.
+func TestTopicOfSubscriptionIsASetting(t *testing.T) {
+	for op, allowed := range map[api.Operation]bool{
+		api.OpRead: false, api.OpDescribeConfigs: true, api.OpAlterConfigs: true,
+	} {
+		rules := NewRules([]api.ACL{
+			{Type: api.ResourceGroup, Name: "*", Principal: ada.String(), Host: "*", Operation: api.OpDescribe},
+			{Type: api.ResourceGroup, Name: "billing", Principal: ada.String(), Host: "*", Operation: op},
+		}, nil)
+		g := Guard(api.Open(settings{}), func() *Rules { return rules }, unheard)(api.Caller{Principal: ada, Host: "h"})
+		d, err := g.DescribeSubscription(t.Context(), "billing")
+		if (err == nil) != allowed || (d.Topic == "secret") != allowed {
+			t.Errorf("described with %v: %+v, %v", op, d, err)
+		}
+	}
+}

@@ -207,6 +207,9 @@ type GroupDescription struct {
 	// TargetEpoch is, in a group of type "consumer", the one that members go towards. Generation is the group's epoch
 	// there, and Protocol the assignor.
 	TargetEpoch int32
+	// AssignmentErr has CodeTopicNotAuthorized if Members lacks assigned partitions, because the caller may not describe
+	// their topics.
+	AssignmentErr error
 }
 
 // GroupMember is a member as operators see it. Topics and Assigned are decoded where ProtocolType is "consumer".

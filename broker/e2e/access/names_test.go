@@ -5,15 +5,19 @@ import (
 	"strings"
 	"testing"
 
+	"cloud.google.com/go/pubsub/v2/apiv1/pubsubpb"
+
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/account"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/explain"
 	"github.com/flotilla-log/flotilla/broker/internal/testkit/inspect"
 )
 
+type lookup func(t *trial, user api.Broker) (ask func() any)
+
 // lookups make the broker look up the topic t.name, which the user has not named. Each returns a request's outcome.
 // The group t.own+"-queue" is a subscription to that topic.
-var lookups = map[string]func(*trial, api.Broker) func() any{
+var lookups = map[string]lookup{
 	"reset of a group": func(t *trial, user api.Broker) func() any {
 		req := api.ResetOffsetsRequest{Group: t.own, Kind: api.ResetEarliest, Topics: []string{t.name}}
 		t.poll(func() bool { return errorOf(t.broker.ResetOffsets(t.ctx, req)) == nil })
@@ -30,20 +34,19 @@ var lookups = map[string]func(*trial, api.Broker) func() any{
 				Set: map[string]string{"errors.deadletterqueue.topic.name": t.own}})
 		}
 	},
-	"consumer": func(t *trial, _ api.Broker) func() any {
-		return func() any {
-			return errorOf(t.dialAMQP(t.certificate).Consume(t.own+"-queue", "", true, false, false, false, nil))
-		}
-	},
-	"explanation": func(t *trial, user api.Broker) func() any {
-		return func() any {
-			e, err := explain.Access(t.ctx, user, explain.Request{Operation: explain.AMQPConsume, Name: t.own + "-queue"})
-			if err != nil || e.Allowed {
-				t.Errorf("%+v, %v", e, err)
-			}
-			return e
-		}
-	},
+	"consumer":                             consuming,
+	"consumer who may read the group":      readingGroup(consuming),
+	"explanation":                          explaining,
+	"explanation to a reader of the group": readingGroup(explaining),
+	"GetSubscription": overPubSub(func(s subscription) (any, error) {
+		return s.GetSubscription(s.t.ctx, &pubsubpb.GetSubscriptionRequest{Subscription: s.name})
+	}),
+	"ListSubscriptions": overPubSub(func(s subscription) (any, error) {
+		return s.ListSubscriptions(s.t.ctx, &pubsubpb.ListSubscriptionsRequest{Project: "projects/p"})
+	}),
+	"Pull": overPubSub(func(s subscription) (any, error) {
+		return s.Pull(s.t.ctx, &pubsubpb.PullRequest{Subscription: s.name, MaxMessages: 1})
+	}),
 	"policy": func(t *trial, _ api.Broker) func() any {
 		t.permitAll()
 		t.edit(account.Edit{Tags: &[]string{"policymaker"}})
@@ -53,6 +56,40 @@ var lookups = map[string]func(*trial, api.Broker) func() any{
 				t.expand(`{"pattern":"^OWN-","definition":{"dead-letter-exchange":"x"}}`)))
 		}
 	},
+}
+
+func consuming(t *trial, _ api.Broker) func() any {
+	return func() any {
+		return errorOf(t.dialAMQP(t.certificate).Consume(t.own+"-queue", "", true, false, false, false, nil))
+	}
+}
+
+func explaining(t *trial, user api.Broker) func() any {
+	return func() any {
+		e, err := explain.Access(t.ctx, user, explain.Request{Operation: explain.AMQPConsume, Name: t.own + "-queue"})
+		if err != nil || e.Allowed {
+			t.Errorf("%+v, %v", e, err)
+		}
+		return t.json(object{"explanation": e})
+	}
+}
+
+func readingGroup(next lookup) lookup {
+	return func(t *trial, user api.Broker) func() any {
+		t.grant(t.acl(api.OpRead, api.ResourceGroup, t.own+"-"))
+		return next(t, user)
+	}
+}
+
+// overPubSub makes a call about a subscription that a super user has created.
+func overPubSub(call func(subscription) (any, error)) lookup {
+	return readingGroup(func(t *trial, _ api.Broker) func() any {
+		s := subscription{pubsubpb.NewSubscriberClient(t.dialGRPC("pubsub", t.certificate)), t,
+			"projects/p/subscriptions/" + t.own + "-pull"}
+		root := pubsubpb.NewSubscriberClient(t.dialGRPC("pubsub", t.broker.root))
+		must(t.T, errorOf(root.CreateSubscription(t.ctx, &pubsubpb.Subscription{Name: s.name, Topic: topics + t.name})))
+		return func() any { return fmt.Sprint(call(s)) }
+	})
 }
 
 func (t *trial) previewReset(user api.Broker, group string) func() any {

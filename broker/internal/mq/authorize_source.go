@@ -54,14 +54,14 @@ func (a queueAccess) ofSubscription() []resource {
 	return []resource{onTopic, onGroup}
 }
 
-// require names the source in a refusal only to a caller who may describe that topic or the subscription.
+// require names the source in a refusal only to a caller who may know it.
 func (a queueAccess) require(p ops.Permissions) error {
 	r, lacks := a.lacking(p.Rules(), p.Who)
 	if !lacks {
 		return nil
 	}
 	onSource := r.kind == api.ResourceTopic && r.name == a.source
-	if onSource && !p.May(api.OpDescribe, api.ResourceGroup, a.Name.Topic()) {
+	if onSource && !p.MayKnowSource(a.Name.Topic(), a.source) {
 		return p.RefuseFound(r.op, r.name)
 	}
 	return p.Refuse(r.op, r.kind, r.name)

@@ -88,6 +88,17 @@ func (p Permissions) MayDescribeQueue(q api.QueueRef) bool {
 		!p.DeniesTopic(describe, q.Subscription)
 }
 
+// MayKnowSource reports whether a reply may name the topic of a subscription, which is also one of its settings. source
+// is empty if the topic was deleted.
+func (p Permissions) MayKnowSource(subscription, source string) bool {
+	return source == "" || p.May(describe, topic, source) || p.seesSettings(subscription)
+}
+
+// seesSettings includes a caller that may alter a group's settings, since a change of one field writes the others back.
+func (p Permissions) seesSettings(name string) bool {
+	return p.May(describeConfigs, group, name) || p.May(alterConfigs, group, name)
+}
+
 func (p Permissions) topics(op api.Operation, names []string) (err error) {
 	for i := 0; i < len(names) && err == nil; i++ {
 		err = p.Topic(op, names[i])

@@ -52,9 +52,7 @@ var (
 	ListGroupsHere = declare(&Op{Name: "ListGroupsHere", Resource: group, Permission: describe, Check: Filter,
 		Hide: hideGroups, Tenant: InResult})
 	DescribeGroup = declare(&Op{Name: "DescribeGroup", Resource: group, Permission: describe,
-		Tenant: InArg | InResult, Hide: func(g Guard) {
-			HideItems(g, &g.Result.(*api.GroupDescription).Offsets, topic, func(o api.GroupOffset) string { return o.Topic })
-		}})
+		Hide: hideGroupTopics, Tenant: InArg | InResult})
 	DeleteGroup = declare(&Op{Name: "DeleteGroup", Resource: group, Permission: remove, Tenant: InArg, Audited: true})
 
 	GroupSettings = declare(&Op{Name: "GroupSettings", Resource: group, Permission: describeConfigs,
@@ -184,6 +182,27 @@ func auditDeleteOffsets(c *Call) Event {
 	}
 	return Event{On: append(On(group.String(), *c.Arg.(*string)), OnPartitions(tried...)...), Err: first,
 		Omit: len(tried) == 0}
+}
+
+// hideGroupTopics removes the topics that the caller may not describe. The members of a classic group keep their opaque
+// bytes, which only Kafka's DescribeGroups returns, and which Kafka does not filter.
+func hideGroupTopics(g Guard) {
+	d := g.Result.(*api.GroupDescription)
+	HideItems(g, &d.Offsets, topic, func(o api.GroupOffset) string { return o.Topic })
+	for i, whole := range d.Members {
+		m := &d.Members[i]
+		HideItems(g, &m.Topics, topic, itself)
+		HideItems(g, &m.Assigned, topic, topicOf)
+		HideItems(g, &m.Target, topic, topicOf)
+		lacksPartitions := len(m.Assigned) < len(whole.Assigned) || len(m.Target) < len(whole.Target)
+		if lacksPartitions && d.AssignmentErr == nil {
+			d.AssignmentErr = api.Errorf(api.CodeTopicNotAuthorized, "the group uses topics that %s may not describe",
+				g.Who.Principal)
+		}
+		if d.Type != "classic" && (lacksPartitions || len(m.Topics) < len(whole.Topics)) {
+			m.Metadata, m.Assignment = nil, nil
+		}
+	}
 }
 
 // hideGroups shows all groups of the tenant to a caller that may describe the cluster.

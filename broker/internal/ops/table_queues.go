@@ -47,8 +47,7 @@ var (
 		Hide:   func(g Guard) { HideItems(g, g.Result.(*[]string), group, itself) },
 		Tenant: InArg | InResult})
 	DescribeSubscription = declare(&Op{Name: "DescribeSubscription", Resource: group, Permission: describe,
-		Hide:   func(g Guard) { g.hideSecrets(g.Result.(*api.SubscriptionDescription)) },
-		Tenant: InArg | InResult})
+		Hide: hideSubscription, Tenant: InArg | InResult})
 	ListSubscriptions = declare(&Op{Name: "ListSubscriptions", Resource: group, Permission: describe, Check: Filter,
 		Hide:   func(g Guard) { HideSubscriptions(g, g.Result.(*[]api.SubscriptionDescription)) },
 		Tenant: InResult})
@@ -203,18 +202,30 @@ func auditSeek(c *Call) Event {
 	return e
 }
 
-// HideSubscriptions removes the subscriptions that the caller may not describe, and the secrets of the others.
+// hideSubscription refuses a caller who may not know the topic. Without it, the description would say that the topic
+// was deleted.
+func hideSubscription(g Guard) {
+	s := g.Result.(*api.SubscriptionDescription)
+	if !g.MayKnowSource(s.Name, s.Topic) {
+		g.Fail(g.RefuseFound(describe, s.Topic))
+		return
+	}
+	g.hideSecrets(s)
+}
+
+// HideSubscriptions removes the subscriptions that DescribeSubscription would refuse, and the secrets of the others.
 func HideSubscriptions(g Guard, list *[]api.SubscriptionDescription) {
-	HideItems(g, list, group, func(s api.SubscriptionDescription) string { return s.Name })
+	*list = slices.DeleteFunc(*list, func(s api.SubscriptionDescription) bool {
+		return !g.May(describe, group, s.Name) || !g.MayKnowSource(s.Name, s.Topic)
+	})
 	for i := range *list {
 		g.hideSecrets(&(*list)[i])
 	}
 }
 
-// hideSecrets leaves only the scheme and host of a push endpoint, unless the caller may see the group's settings. A
-// caller that may alter them sees all in any case, since a change of one field writes the others back.
+// hideSecrets leaves only the scheme and host of a push endpoint, unless the caller may see the group's settings.
 func (g Guard) hideSecrets(s *api.SubscriptionDescription) {
-	if catalog.Endpoint(s.Settings) == "" || g.May(describeConfigs, group, s.Name) || g.May(alterConfigs, group, s.Name) {
+	if catalog.Endpoint(s.Settings) == "" || g.seesSettings(s.Name) {
 		return
 	}
 	s.Settings = catalog.Redacted(s.Settings)

@@ -37,6 +37,7 @@ func (s *service) describeConsumerGroup(ctx context.Context, name string) kmsg.C
 		// On this error clients ask DescribeGroups.
 		err = api.Errorf(api.CodeUnknownGroup, "group %q is a %s group", name, d.Type)
 	}
+	err = cmp.Or(err, d.AssignmentErr)
 	if err != nil {
 		out.ErrorCode, out.ErrorMessage = codeOf(err, group), messageOf(err)
 		return out

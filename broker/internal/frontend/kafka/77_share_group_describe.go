@@ -35,6 +35,7 @@ func (s *service) describeShareGroup(ctx context.Context, name string) kmsg.Shar
 		return out
 	}
 	d, err := s.shareGroup(ctx, name)
+	err = cmp.Or(err, d.AssignmentErr)
 	if err != nil {
 		out.ErrorCode, out.ErrorMessage = codeOf(err, group), messageOf(err)
 		return out

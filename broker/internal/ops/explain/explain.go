@@ -95,7 +95,7 @@ func answer(b api.Broker, ctx context.Context, req Request) (Explanation, error)
 	if max(len(req.User), len(req.Host), len(req.Name), len(req.VHost), len(req.RoutingKey)) > textMax {
 		return Explanation{}, api.Errorf(api.CodeInvalidRequest, "a name may have at most %d bytes", textMax)
 	}
-	s := subject{tenant: tenancy.FromContext(ctx), who: api.Caller{Principal: api.Anonymous}}
+	s := subject{caller: req.caller, tenant: tenancy.FromContext(ctx), who: api.Caller{Principal: api.Anonymous}}
 	if req.caller.Who != nil {
 		b.SyncMetadata(ctx) // an ACL may just have been changed through another broker
 		s.rules, s.who = req.caller.Rules(), *req.caller.Who

@@ -53,6 +53,7 @@ type subject struct {
 	rules  ops.Rules // nil if the broker applies no ACLs
 	who    api.Caller
 	tenant tenancy.Key
+	caller ops.Permissions // of who asks; zero if rules is nil
 }
 
 // Rules implements ops.Authority.

@@ -99,18 +99,17 @@ func (s *subject) consumption(ctx context.Context, b api.Broker, queue mq.Name) 
 	byName, further := mq.AccessToConsume(queue, source)
 	checks := append(s.connection(queue.VHost), s.access(byName))
 	for _, p := range further {
-		if p.Type != api.ResourceTopic || s.knowsSource(queue, source) {
-			checks = append(checks, s.resource(p.Operation, p.Type, p.Name))
+		c := s.resource(p.Operation, p.Type, p.Name)
+		if p.Type == api.ResourceTopic && !s.caller.MayKnowSource(queue.Topic(), source) {
+			c.Name, c.ACLs, c.Suggestion = hiddenName, nil, nil
 		}
+		checks = append(checks, c)
 	}
 	return checks, nil
 }
 
-// knowsSource reports whether an answer may name the topic of a subscription. If not, the check of its group fails.
-func (s *subject) knowsSource(queue mq.Name, source string) bool {
-	p := s.permissions()
-	return p.May(api.OpDescribe, api.ResourceTopic, source) || p.May(api.OpRead, api.ResourceGroup, queue.Topic())
-}
+// hiddenName stands for a topic that the caller may not know. It is not a valid topic name.
+const hiddenName = "(hidden)"
 
 // sourceOf returns the topic of the subscription that has a queue's name, or "". Like a consumer's request, it looks
 // only if the user has access to the name, or may know of the subscription.

@@ -186,6 +186,7 @@ func (t *translator) groups(value any) bool {
 		t.Name(&v.Group)
 		list(t, &v.Members)
 		list(t, &v.Offsets)
+		t.Err(&v.AssignmentErr)
 	case *api.GroupMember:
 		list(t, &v.Topics)
 		list(t, &v.Assigned)
