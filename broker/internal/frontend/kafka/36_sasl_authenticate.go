@@ -15,8 +15,14 @@ func (s *service) saslAuthenticate(ctx context.Context, r *request, req *kmsg.SA
 	resp.SessionLifetimeMillis = lifetime.Milliseconds()
 	if err != nil {
 		r.conn.log.Info("client authentication failed", "listener", r.conn.listener, "error", err)
+		if r.unframed != nil {
+			return nil
+		}
 		resp.ErrorCode, resp.ErrorMessage = codeOf(err, admin), messageOf(err)
 		return last{resp}
+	}
+	if r.unframed != nil {
+		return unframedToken(answer)
 	}
 	return resp
 }

@@ -63,6 +63,8 @@ type conn struct {
 	start [fixedHeader]byte
 	// afterFetch says that the previous request was a fetch. It belongs to read.
 	afterFetch bool
+	// loginStep is the field unframed of the previous request. It belongs to read.
+	loginStep <-chan struct{}
 	// listening says that read waits for a request, and so would notice at once if the client hung up.
 	listening atomic.Bool
 	// news wakes write when an answer has become ready, or when processed was set because process has ended.
@@ -285,6 +287,10 @@ func (c *conn) next() (*request, error) {
 	if c.s.front.Diverted(c.nc) != nil { // the client was idle when a sick broker sent the others away
 		return nil, net.ErrClosed
 	}
+	token := c.expectsToken()
+	if token {
+		return c.nextToken(size)
+	}
 	if size < fixedHeader {
 		return nil, fmt.Errorf("%w: a request of %d bytes", errMalformed, size)
 	}
@@ -320,6 +326,9 @@ func (c *conn) next() (*request, error) {
 	if h.key == keyProduce {
 		r.buffer = body
 	}
+	if h.key == keyHandshake && h.version == 0 {
+		c.markUnframed(r)
+	}
 	return r, nil
 }
 
@@ -339,10 +348,11 @@ func (c *conn) receive(h header, size int) (r *request, body []byte, err error) 
 }
 
 // awaitSize waits for the next request and returns its size in bytes. After the idle timeout it returns io.EOF, unless
-// answers are still to be sent: such a connection is not idle.
+// answers are still to be sent: such a connection is not idle. A login that completes during the wait extends it.
 func (c *conn) awaitSize() (int, error) {
 	for c.in.Buffered() == 0 {
-		c.deadline(c.patience())
+		timeout := c.patience()
+		c.deadline(timeout)
 		c.listening.Store(true)
 		_, err := c.in.Peek(1)
 		c.listening.Store(false)
@@ -352,7 +362,7 @@ func (c *conn) awaitSize() (int, error) {
 		if !errors.Is(err, os.ErrDeadlineExceeded) || c.s.stopping.Err() != nil {
 			return 0, err
 		}
-		if !c.waiting() {
+		if !c.waiting() && c.patience() == timeout {
 			return 0, io.EOF
 		}
 	}
@@ -488,6 +498,9 @@ func (c *conn) release(r *request) {
 	c.bytes.Release(int64(r.size))
 	if r.committed != nil {
 		close(r.committed)
+	}
+	if r.unframed != nil {
+		close(r.unframed)
 	}
 	if r.large != nil {
 		close(r.large.ended)

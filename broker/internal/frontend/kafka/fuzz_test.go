@@ -9,6 +9,8 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -85,6 +87,49 @@ func FuzzRequest(f *testing.F) {
 		}
 		_ = client.Close()
 	})
+}
+
+// FuzzUnframedLogin sends any bytes after SaslHandshake version 0. Only the right tokens log the client in, and the
+// connection ends and returns its memory.
+func FuzzUnframedLogin(f *testing.F) {
+	metadata := encode(kmsg.NewPtrMetadataRequest(), 2)
+	again := encode(&kmsg.SASLHandshakeRequest{Mechanism: "PLAIN"}, 3)
+	f.Add(slices.Concat(sized("hello"), sized("please"), metadata))
+	f.Add(slices.Concat(sized(""), sized("please"), again, sized("hello"), sized("now"), metadata))
+	f.Add(slices.Concat(sized("hello"), sized("now"), sized("please"), metadata))
+	f.Add(slices.Concat(metadata, metadata, metadata))
+	f.Add(sized("hello")[:6])
+	f.Add([]byte{0x7f, 0xff, 0xff, 0xff})
+	f.Add([]byte{0xff, 0xff, 0xff, 0xff})
+	f.Fuzz(func(t *testing.T, stream []byte) {
+		s := New(api.Open(newFake()), Options{Self: 1, Logins: oneLogin{}, AppendTimeout: time.Second})
+		defer s.Stop(t.Context())
+		client, server := net.Pipe()
+		_ = client.SetDeadline(time.Now().Add(time.Minute))
+		var wg sync.WaitGroup
+		wg.Go(func() { _, _ = io.Copy(io.Discard, client) })
+		wg.Go(func() {
+			_, _ = client.Write(slices.Concat(again, stream))
+			_ = client.Close()
+		})
+		c := newConn(s, api.DefaultKafkaListener, unknown{server})
+		c.run()
+		wg.Wait()
+		if c.known.Load() && !secondTokenIs(stream, "please") {
+			t.Error("the client has logged in with wrong tokens")
+		}
+		if n := taken(s); n != 0 {
+			t.Errorf("%d bytes of request memory are still in use", n)
+		}
+	})
+}
+
+func secondTokenIs(stream []byte, token string) bool {
+	if len(stream) < 4 {
+		return false
+	}
+	first := binary.BigEndian.Uint32(stream)
+	return first <= uint32(min(strangerRequestMax, len(stream)-4)) && bytes.HasPrefix(stream[4+first:], sized(token))
 }
 
 // mayWait says whether a request of the API may wait for long, or may have no answer (Produce with acks=0).

@@ -107,13 +107,6 @@ func TestStrangers(t *testing.T) {
 		})
 	}
 	w := dialStranger(t)
-	old := handshake()
-	old.Version = 0
-	if got := ask[*kmsg.SASLHandshakeResponse](w, old).ErrorCode; got != errUnsupportedVersion {
-		t.Errorf("version 0 of the handshake: %d", got)
-	}
-	w.closed()
-	w = dialStranger(t)
 	ask[kmsg.Response](w, handshake())
 	ask[kmsg.Response](w, authenticate("hello"))
 	if r := ask[*kmsg.SASLAuthenticateResponse](w, authenticate("please")); r.ErrorCode != errNone ||

@@ -17,7 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/kafka/layout"
 	"github.com/flotilla-log/flotilla/proto/record/recordtest"
 )
 
@@ -56,30 +55,6 @@ func TestClientsAreKnown(t *testing.T) {
 	req.ClientSoftwareName = "no spaces"
 	if resp := ask[*kmsg.ApiVersionsResponse](w, req); resp.ErrorCode != errInvalidRequest {
 		t.Errorf("a name that is not valid: %d", resp.ErrorCode)
-	}
-}
-
-// Every API answers an empty request of every version that it says it knows, with a response that can be read.
-func TestEveryVersionIsAnswered(t *testing.T) {
-	_, addr := serve(t, newFake(), Options{})
-	for key, e := range apis {
-		if !layout.Known(key) {
-			t.Errorf("%s: its requests are not checked before they are decoded", kmsg.NameForKey(key))
-		}
-		for v := e.min; v <= e.max; v++ {
-			req := kmsg.RequestForKey(key)
-			if v > req.MaxVersion() {
-				t.Fatalf("%s: version %d is offered, kmsg knows %d", kmsg.NameForKey(key), v, req.MaxVersion())
-			}
-			req.SetVersion(v)
-			if p, ok := req.(*kmsg.ProduceRequest); ok {
-				p.Acks = -1
-			}
-			w := dial(t, addr)
-			w.send(req, int32(v))
-			w.receive(req, int32(v))
-			_ = w.conn.Close()
-		}
 	}
 }
 

@@ -53,6 +53,8 @@ type request struct {
 	buffer []byte
 	// committed is closed when an offset commit has its outcome.
 	committed chan struct{}
+	// unframed is set for a step of an unframed login, and is closed when the step has its outcome.
+	unframed chan struct{}
 }
 
 // entry is one API.

@@ -129,6 +129,9 @@ func (a *answer) encode() [][]byte {
 	}
 	// The response to ApiVersions has the oldest header, for clients that do not know yet what is spoken here.
 	begin := appendHeader(nil, a.correlation, a.reply.IsFlexible() && a.key != keyAPIs)
+	if _, ok := a.reply.(unframedToken); ok {
+		begin = begin[:4] // only the size
+	}
 	var pieces [][]byte
 	if s, ok := a.reply.(scattered); ok {
 		pieces = s.buffers(begin)
