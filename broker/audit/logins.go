@@ -71,19 +71,29 @@ type login struct {
 	api.Login
 	a               *logins
 	mechanism, host string
+	logged          bool
 }
 
 // Claimant is implemented by logins that know as whom the client wants to log in.
 type Claimant interface{ Claimed() string }
 
+// earlyRefuser is implemented by logins that tell the client of a refusal one step before they fail. The client may
+// hang up instead of taking that step.
+type earlyRefuser interface{ Refusal() error }
+
 func (l *login) Step(ctx context.Context, message []byte) ([]byte, bool, error) {
 	answer, done, err := l.Login.Step(ctx, message)
-	if done || err != nil {
+	failure := err
+	if r, ok := l.Login.(earlyRefuser); ok && err == nil {
+		failure = r.Refusal()
+	}
+	if !l.logged && (done || failure != nil) {
+		l.logged = true
 		claimed := ""
 		if c, ok := l.Login.(Claimant); ok {
 			claimed = c.Claimed()
 		}
-		l.a.tell(ctx, l.mechanism, l.host, claimed, l.Session().Principal, err)
+		l.a.tell(ctx, l.mechanism, l.host, claimed, l.Session().Principal, failure)
 	}
 	return answer, done, err
 }

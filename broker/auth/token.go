@@ -136,6 +136,9 @@ type bearer struct {
 
 func (b *bearer) Session() api.Session { return b.session }
 
+// Refusal tells the audit log of a refused token before the client has answered.
+func (b *bearer) Refusal() error { return b.refused }
+
 // invalidToken is what RFC 7628, section 3.2.2, has the client told.
 const invalidToken = `{"status":"invalid_token"}`
 
