@@ -233,7 +233,7 @@ test-stall-short: ## Check that every listener has a path, and the memory of a f
 ##@ Test with third-party clients
 .PHONY: conformance conformance-short conformance-kafka conformance-kgo conformance-amqp conformance-jms
 .PHONY: conformance-mqtt conformance-pulsar conformance-kinesis conformance-sqs conformance-pubsub
-.PHONY: conformance-registry matrix differential replay bin/replay/flotilla applications applications-short
+.PHONY: conformance-registry conformance-debian matrix differential replay bin/replay/flotilla applications applications-short
 
 conformance: conformance-pulsar conformance-kinesis conformance-mqtt conformance-jms conformance-registry conformance-amqp conformance-rabbithttp conformance-sqs conformance-pubsub conformance-kafka ## Run the conformance suites of all protocols
 
@@ -359,6 +359,9 @@ conformance-registry: build ## Run Confluent's Python serializers and franz-go's
 	@bin/registry-python/bin/pip install --quiet --disable-pip-version-check --requirement scripts/conformance/registry/requirements.txt
 	$(GO) -C scripts/conformance/registry test -count=1 -v . $(ARGS)
 
+conformance-debian: build ## Run Debian 12's clients against a secured cluster (needs the packages in scripts/conformance/debian/packages.txt)
+	$(GO) -C scripts/conformance/debian test -count=1 -v . $(ARGS)
+
 ##@ Test with other systems
 .PHONY: test-examples test-console test-monitoring test-object-store test-mirror test-chart test-kubernetes tables
 
@@ -405,10 +408,10 @@ test-kubernetes: build ## Test the Helm chart under load in a private Kubernetes
 	./scripts/verify/kubernetes/isolate bin/kubernetes bin/kubernetes/kubernetes $(ARGS)
 
 ##@ Run every night
-NIGHTLY := race sim chaos power fuzz conformance examples upgrade stall ordinary overload noisy
+NIGHTLY := race sim chaos power fuzz conformance debian examples upgrade stall ordinary overload noisy
 .PHONY: nightly $(NIGHTLY:%=nightly-%)
 
-nightly: ## Run nightly-race, -sim, -chaos, -power, -fuzz, -conformance, -examples, -upgrade, -stall, -ordinary, -overload and -noisy, and list their results; takes hours
+nightly: ## Run nightly-race, -sim, -chaos, -power, -fuzz, -conformance, -debian, -examples, -upgrade, -stall, -ordinary, -overload and -noisy, and list their results; takes hours
 	@GO='$(GO)' ./scripts/verify/nightly $(NIGHTLY)
 
 $(NIGHTLY:%=nightly-%): nightly-%:

@@ -85,3 +85,21 @@ jobs:
           name: nightly-${{ matrix.part }}
           path: bin/nightly
           retention-days: 30
+
+  # This part tests Debian's own packages, so it cannot run on the runner's system.
+  debian:
+    runs-on: ubuntu-24.04
+    container: golang:1.26-bookworm
+    timeout-minutes: 45
+    env:
+      GOFLAGS: -buildvcs=false # the checkout belongs to another user than the container's
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - name: Install packages
+        run: |
+          apt-get update -q
+          xargs apt-get install -q -y --no-install-recommends <scripts/conformance/debian/packages.txt
+      - name: Run
+        run: make nightly-debian
