@@ -70,7 +70,7 @@ func (b *Broker) onProblems(_ context.Context, onRecord string) ([]api.Partition
 		return append(b.problemsAndPanics(), api.ClusterProblem("broker %d is not ready yet", b.cfg.ID)), nil
 	}
 	return slices.Concat(b.problemsAndPanics(), b.addressProblems(), b.storage.Problems(), b.memoryProblems(),
-		b.connectionProblems()), nil
+		b.connectionProblems(), b.tlsProblems()), nil
 }
 
 // problemsAndPanics lists the problems of this broker's replicas, and its recent panics.

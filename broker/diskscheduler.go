@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/internal/storage/disksched"
 	"github.com/flotilla-log/flotilla/broker/metrics"
@@ -30,7 +31,9 @@ func (b *Broker) beginMetadataWrite() (end func()) {
 }
 
 // localWarnings are what this broker adds to the warnings in the cluster's status.
-func (b *Broker) localWarnings() []string { return append(b.localStalls(), b.diskWarnings()...) }
+func (b *Broker) localWarnings() []string {
+	return slices.Concat(b.localStalls(), b.diskWarnings(), b.tlsWarnings())
+}
 
 // diskWarnings says when this broker's disk is the limit. That is no problem of the cluster, because nothing is broken.
 func (b *Broker) diskWarnings() []string {

@@ -17,8 +17,6 @@ const (
 	filesAgainAfter = time.Second
 	// sessionsEvery is how long a client that waits for something may go on after its session.
 	sessionsEvery = time.Second
-	// expirySoon is when the log begins to warn of a certificate that ends, once a day.
-	expirySoon = 21 * 24 * time.Hour
 )
 
 func (b *Broker) openSecurity(context.Context) (err error) {
@@ -28,6 +26,7 @@ func (b *Broker) openSecurity(context.Context) (err error) {
 	b.security, err = secure.Open(b.cfg.TLSDir, b.cfg.TLSMode)
 	if err == nil {
 		b.security.LogTo(b.log)
+		b.metrics.LookAtTLS(b.tlsMetrics)
 	}
 	return err
 }
@@ -89,18 +88,16 @@ func (b *Broker) watchSecurity() {
 	defer tick.Stop()
 	sessions := time.NewTicker(sessionsEvery)
 	defer sessions.Stop()
-	var warned time.Time
+	if err := b.security.Check(secure.Needs{Broker: b.tlsNeeds().Broker}); err != nil {
+		b.log.Warn("other brokers will reject this broker's certificate", "dir", b.cfg.TLSDir, "error", err)
+	}
+	logged := b.logTLSFindings(nil)
 	for {
-		if now := time.Now(); now.Sub(warned) > 24*time.Hour && b.security.Expires().Sub(now) < expirySoon {
-			warned = now
-			b.log.Warn("this broker's certificate expires soon: replace the files; a restart is not needed",
-				"dir", b.cfg.TLSDir,
-				"ends", b.security.Expires())
-		}
 		select {
 		case <-tick.C:
 			next := b.reloadSecurity()
 			tick.Reset(next)
+			logged = b.logTLSFindings(logged)
 		case <-sessions.C:
 			b.logins.EndSessions()
 		case <-b.ctx.Done():
@@ -111,18 +108,15 @@ func (b *Broker) watchSecurity() {
 
 // reloadSecurity returns the time until the next reload.
 func (b *Broker) reloadSecurity() time.Duration {
-	changed, err := b.security.Reload()
-	if err == nil && changed {
-		err = b.members.Load().SetKeys(b.security.GossipKeys())
-		b.log.Info("certificates and keys have changed", "dir", b.cfg.TLSDir, "valid until", b.security.Expires())
+	changed, _ := b.security.ReloadFor(b.tlsNeeds()) // tlsFindings reports the error
+	if !changed {
+		return filesEvery
 	}
-	if err != nil {
-		b.log.Warn("cannot reload TLS files; keeping the previous certificates", "error", err)
+	b.log.Info("certificates and keys have changed", "dir", b.cfg.TLSDir, "valid until", b.security.Expires())
+	if err := b.members.Load().SetKeys(b.security.GossipKeys()); err != nil {
+		b.log.Warn("cannot change the gossip keys", "error", err)
 	}
-	if changed {
-		return filesAgainAfter
-	}
-	return filesEvery
+	return filesAgainAfter
 }
 
 // Exposed lists the addresses at which this broker can be reached from other machines.

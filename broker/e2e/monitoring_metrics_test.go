@@ -323,6 +323,9 @@ func TestMetricsDocumented(t *testing.T) {
 		if strings.HasPrefix(name[1], "flotilla_mirror_") || strings.HasPrefix(name[1], "flotilla_tenant_") { // none exist
 			continue
 		}
+		if strings.HasPrefix(name[1], "flotilla_tls_") { // TestStatusOfTLSFiles checks these
+			continue
+		}
 		ofGroups := name[1] == "flotilla_groups" || strings.HasPrefix(name[1], "flotilla_consumergroup_") // there are none
 		// There are no readers either. The tests in e2e/readers check their gauges.
 		ofReaders := strings.HasPrefix(name[1], "flotilla_reader_backlog_")

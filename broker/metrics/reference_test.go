@@ -33,7 +33,7 @@ var referenceSections = []struct{ title, pattern string }{
 	{"Consumer groups", `consumergroup_|group|coordinator_`},
 	{"Queues and subscriptions", `reader_`},
 	{"Messaging", `routed_|queue_|amqp_|mqtt_|pulsar_`},
-	{"Cluster", `cluster_|controller|set_aside|load_balance_|secrets`},
+	{"Cluster", `cluster_|controller|set_aside|load_balance_|secrets|tls_`},
 	{"Replication", `replicas|leader|failed_replicas|under_replicated_|follower_`},
 	{"Disks and compaction", `log_|disk_|compaction_`},
 	{"Integrity", `damage|replica_|index_repairs|digest_|diverge|scrub_`},
@@ -62,6 +62,7 @@ func describeAll(t *testing.T) []described {
 	s.Look(nil)
 	s.LookAtMirrors(nil, nil)
 	s.LookAtSecrets(nil)
+	s.LookAtTLS(nil)
 	s.MemoryPressure()
 	s.LookAtRefusals(new(pool.Refusals))
 	s.LookAtBacklogs(nil)

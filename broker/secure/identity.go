@@ -1,6 +1,9 @@
 // Package secure protects the connections of a broker with TLS and says who is at their other end.
 //
-//	identity.go   the files that prove who this broker is, read again when they change
+//	identity.go   the files that prove who this broker is
+//	reload.go     which changed files are taken into use
+//	check.go      the checks that others will apply to the certificate
+//	expiry.go     when certificates are due for renewal
 //	conn.go       accepted connections: TLS, and the principal of a client certificate
 //	strangers.go  those who have not proved anything cannot keep others out
 //	trust.go      the end of sessions whose CA was removed
@@ -14,6 +17,7 @@ package secure
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
@@ -21,6 +25,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -49,48 +54,29 @@ type Identity struct {
 	mode    Mode
 	current atomic.Pointer[material]
 	stable  atomic.Pointer[material] // the last files that a second read has found unchanged
+	refused atomic.Pointer[[]error]
 	tenant  atomic.Pointer[func(name string) *tenancy.Tenant]
 	full    *pool.Warning // see LogTo
 }
 
-// material is what was in the files when they were last read. It does not change.
+// material is what was taken from the files. It does not change once it is in use.
 type material struct {
-	raw     [][]byte
-	cert    tls.Certificate
-	cas     *x509.CertPool
-	gossip  [][]byte
-	expires time.Time
+	bundle []byte // ca.crt
+	cas    *x509.CertPool
+	cert   tls.Certificate
+	gossip [][]byte
 }
 
 // Open reads the files. Errors wrap ErrFiles.
 func Open(dir string, mode Mode) (*Identity, error) {
-	m, err := read(dir)
+	m := &material{}
+	err := cmp.Or(m.readCAs(dir), m.readPair(dir), m.readGossip(dir))
 	if err != nil {
 		return nil, err
 	}
 	i := &Identity{dir: dir, mode: mode}
 	i.current.Store(m)
 	return i, nil
-}
-
-// Reload reads the files again and says whether they have changed. The sessions of clients whose CA was removed end
-// only when a further Reload finds the same files, because a half-written bundle can be well-formed.
-// After an error what was read before stays in use: somebody may just be replacing the files one by one.
-func (i *Identity) Reload() (changed bool, err error) {
-	m, err := read(i.dir)
-	if err != nil {
-		return false, err
-	}
-	old := i.current.Load()
-	if equal(old.raw, m.raw) {
-		i.stable.Store(old)
-		return false, nil
-	}
-	if !bytes.Equal(old.raw[0], m.raw[0]) && damaged(m.raw[0]) { // what Open has accepted must not block a renewal
-		return false, fmt.Errorf("%w: %s: a PEM block is incomplete or corrupt", ErrFiles, filepath.Join(i.dir, CAFile))
-	}
-	i.current.Store(m)
-	return true, nil
 }
 
 // damaged reports whether a bundle has a block that cannot be parsed, which a CertPool skips silently.
@@ -104,17 +90,14 @@ func damaged(bundle []byte) bool {
 	return blocks > 0
 }
 
-func equal(a, b [][]byte) bool {
-	for i := range a {
-		if !bytes.Equal(a[i], b[i]) {
-			return false
-		}
-	}
-	return true
+func (m *material) samePair(o *material) bool {
+	return slices.EqualFunc(m.cert.Certificate, o.cert.Certificate, bytes.Equal)
 }
 
+func (m *material) sameTLS(o *material) bool { return bytes.Equal(m.bundle, o.bundle) && m.samePair(o) }
+
 // Expires is when the certificate in use ends.
-func (i *Identity) Expires() time.Time { return i.current.Load().expires }
+func (i *Identity) Expires() time.Time { return i.current.Load().cert.Leaf.NotAfter }
 
 // Trusted are the authorities of this machine and that of the cluster.
 func (i *Identity) Trusted() *x509.CertPool {
@@ -122,37 +105,65 @@ func (i *Identity) Trusted() *x509.CertPool {
 	if err != nil {
 		pool = x509.NewCertPool()
 	}
-	pool.AppendCertsFromPEM(i.current.Load().raw[0])
+	pool.AppendCertsFromPEM(i.current.Load().bundle)
 	return pool
 }
 
 // GossipKeys are those of the gossip: the first encrypts, all decrypt.
 func (i *Identity) GossipKeys() [][]byte { return i.current.Load().gossip }
 
-func read(dir string) (*material, error) {
-	m := &material{cas: x509.NewCertPool()}
-	for _, name := range []string{CAFile, CertFile, KeyFile, GossipFile} {
-		b, err := textfile.ReadFile(filepath.Join(dir, name), textfile.MaxBytes)
-		if err != nil {
-			return nil, fmt.Errorf("%w: %w: 'flotilla certs broker' generates the required files", ErrFiles, err)
-		}
-		m.raw = append(m.raw, b)
+func readFile(dir, name string) ([]byte, error) {
+	b, err := textfile.ReadFile(filepath.Join(dir, name), textfile.MaxBytes)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w: 'flotilla certs broker' generates the required files", ErrFiles, err)
 	}
-	wrong := func(name string, err error) (*material, error) {
-		return nil, fmt.Errorf("%w: %s: %w", ErrFiles, filepath.Join(dir, name), err)
+	return b, nil
+}
+
+func fileError(dir, name string, err error) error {
+	return fmt.Errorf("%w: %s: %w", ErrFiles, filepath.Join(dir, name), err)
+}
+
+// readCAs, like readPair and readGossip, changes nothing if it fails.
+func (m *material) readCAs(dir string) error {
+	bundle, err := readFile(dir, CAFile)
+	if err != nil {
+		return err
 	}
-	if !m.cas.AppendCertsFromPEM(m.raw[0]) {
-		return wrong(CAFile, errors.New("there is no certificate in it"))
+	cas := x509.NewCertPool()
+	found := cas.AppendCertsFromPEM(bundle)
+	if !found {
+		return fileError(dir, CAFile, errors.New("there is no certificate in it"))
 	}
-	var err error
-	if m.cert, err = tls.X509KeyPair(m.raw[1], m.raw[2]); err != nil {
-		return wrong(CertFile, err)
+	m.bundle, m.cas = bundle, cas
+	return nil
+}
+
+func (m *material) readPair(dir string) error {
+	chain, chainErr := readFile(dir, CertFile)
+	key, keyErr := readFile(dir, KeyFile)
+	if err := cmp.Or(chainErr, keyErr); err != nil {
+		return err
 	}
-	m.expires = m.cert.Leaf.NotAfter
-	if m.gossip, err = parseKeys(string(m.raw[3])); err != nil {
-		return wrong(GossipFile, err)
+	cert, err := tls.X509KeyPair(chain, key)
+	if err != nil {
+		return fileError(dir, CertFile, err)
 	}
-	return m, nil
+	m.cert = cert
+	return nil
+}
+
+func (m *material) readGossip(dir string) error {
+	text, err := readFile(dir, GossipFile)
+	if err != nil {
+		return err
+	}
+	keys, err := parseKeys(string(text))
+	if err != nil {
+		return fileError(dir, GossipFile, err)
+	}
+	m.gossip = keys
+	return nil
 }
 
 // gossipKeyLen makes the cipher AES-256.

@@ -27,7 +27,8 @@ func TestSessionEndsOnlyWhenItsCAIsRemoved(t *testing.T) {
 	longer.NotAfter = longer.NotAfter.Add(lifetime)
 	renewed, err := x509.CreateCertificate(rand.Reader, &longer, &longer, ca.key.Public(), ca.key)
 	must(err)
-	other, err := os.ReadFile(filepath.Join(authority(t), CAFile))
+	next := authority(t)
+	other, err := os.ReadFile(filepath.Join(next, CAFile))
 	must(err)
 
 	i := open(t, filepath.Join(dir, "1"), Require)
@@ -51,6 +52,11 @@ func TestSessionEndsOnlyWhenItsCAIsRemoved(t *testing.T) {
 		{"the CA is removed", other, true},
 	} {
 		must(os.WriteFile(filepath.Join(dir, "1", CAFile), step.cas, 0o600))
+		if step.over { // a broker keeps the CA of its own certificate
+			for _, name := range []string{CertFile, KeyFile} {
+				must(os.Rename(filepath.Join(next, "1", name), filepath.Join(dir, "1", name)))
+			}
+		}
 		_, err := i.Reload()
 		must(err)
 		if session.Over() {

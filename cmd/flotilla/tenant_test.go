@@ -31,6 +31,7 @@ func TestTenantCommands(t *testing.T) {
 		{"tenant alter acme --stored-bytes 0 --admin bob --no-password", true, "alice -> alice, bob"},
 		{"topic create orders --partitions 2" + alice, true, "orders"},
 		{"tenant list" + alice, false, "not available"},
+		{"cluster status" + alice, true, "1 topic"},
 		{"tenant list", true, "2 of 5"},
 		{"tenant describe acme -o json", true, `"acme.`},
 		{"tenant delete acme --yes", false, "force"},
@@ -41,6 +42,9 @@ func TestTenantCommands(t *testing.T) {
 		got := runCLI(t, "secret\n", append(strings.Fields(step.args), "--config", config)...)
 		if (got.code == cli.ExitOK) != step.succeeds || !strings.Contains(got.stdout+got.stderr, step.want) {
 			t.Errorf("%s: want %q: %+v", step.args, step.want, got)
+		}
+		if strings.Contains(got.stdout, "warning:") {
+			t.Errorf("%s: %s", step.args, got.stdout)
 		}
 	}
 }

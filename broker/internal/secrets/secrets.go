@@ -67,13 +67,28 @@ func (k *Keeper) Run(ctx context.Context) {
 
 func (k *Keeper) reload() {
 	wasValid := k.cfg.Keys.Err() == nil
-	changed, err := k.cfg.Keys.Load(k.cfg.Path)
+	changed, err := k.cfg.Keys.Load(k.cfg.Path, k.keysInUse()...)
 	if err != nil && wasValid {
 		k.route.Logger.Warn("cannot reload the secrets key file; keeping the previous keys", "error", err)
 	}
 	if changed {
 		k.route.Logger.Info("the secrets keys have changed", "keys", k.cfg.Keys.IDs())
 	}
+}
+
+// keysInUse returns the IDs of the cluster's key, and of the keys that stored secrets are encrypted under.
+func (k *Keeper) keysInUse() []string {
+	s := k.route.Metadata.Latest()
+	ids := []string{s.SecretsKey}
+	if slices.Equal(k.cfg.Keys.IDs(), ids) {
+		return ids // the file has no other key to lose
+	}
+	for _, secret := range s.Secrets() {
+		if !slices.Contains(ids, secret.KeyID) {
+			ids = append(ids, secret.KeyID)
+		}
+	}
+	return ids
 }
 
 // reseal proposes commands until nothing is left to do, or until it has to wait for a broker.

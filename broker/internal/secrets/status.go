@@ -101,7 +101,7 @@ func (r report) files() (warnings []string) {
 	for _, b := range r.brokers {
 		if b.Error != "" {
 			warnings = append(warnings,
-				fmt.Sprintf("broker %d keeps its previous secrets keys, because it cannot read the file: %s", b.broker, b.Error))
+				fmt.Sprintf("broker %d keeps its previous secrets keys, because it cannot use the file: %s", b.broker, b.Error))
 		}
 		has := "key " + b.first()
 		if !b.answered {

@@ -328,3 +328,25 @@ tests:
       - expr: count by (alertname, topic) (ALERTS{alertstate="firing"})
         eval_time: 80m
         exp_samples: []
+  - interval: 1m
+    name: a certificate is renewed late on a, and a short-lived one in time and file by file on b
+    input_series:
+      - {series: 'flotilla_tls_certificate_expiry_timestamp_seconds{job="j", instance="a", role="broker"}', values: '86400x10 31536000x10'}
+      - {series: 'flotilla_tls_certificate_renewal_due{job="j", instance="a", role="broker"}', values: '1x10 0x10'}
+      - {series: 'flotilla_tls_refused_files{job="j", instance="a"}', values: '1x10 0x10'}
+      - {series: 'flotilla_tls_certificate_expiry_timestamp_seconds{job="j", instance="b", role="broker"}', values: '1800x10 4200x10'}
+      - {series: 'flotilla_tls_certificate_renewal_due{job="j", instance="b", role="broker"}', values: '0x21'}
+      - {series: 'flotilla_tls_refused_files{job="j", instance="b"}', values: '0x9 1 0x10'}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: FlotillaCertificateExpiring
+        exp_alerts:
+          - exp_labels: {severity: warning, job: j, instance: a, role: broker}
+            exp_annotations:
+              summary: "the broker certificate of a is valid only until 1970-01-02 00:00:00 +0000 UTC"
+              runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillacertificateexpiring
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertstate="firing", alertname="FlotillaTLSFileRefused"})
+        eval_time: 10m
+        exp_samples: [{labels: '{instance="a"}', value: 1}]
+      - {expr: 'count(ALERTS)', eval_time: 15m, exp_samples: []}

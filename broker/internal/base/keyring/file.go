@@ -33,9 +33,15 @@ func Read(path string) ([]byte, Ring, error) {
 }
 
 // Load reads the file, and reports whether its keys have changed. After an error, the previous keys stay in use.
-func (f *File) Load(path string) (changed bool, _ error) {
+// It is an error if the file has lost one of the needed keys.
+func (f *File) Load(path string, needed ...string) (changed bool, _ error) {
 	old := f.current().ring
 	_, ring, err := Read(path)
+	for _, id := range needed {
+		if err == nil && slices.Contains(old.IDs(), id) && !slices.Contains(ring.IDs(), id) {
+			err = fmt.Errorf("%s lacks key %s, which is still in use: add it before the broker restarts", path, id)
+		}
+	}
 	if err != nil {
 		ring = old
 	}

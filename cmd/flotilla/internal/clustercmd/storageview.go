@@ -95,7 +95,11 @@ func (c *ClusterJSON) addStorage(ctx context.Context, admin *client.Admin) {
 	if len(c.Brokers) == 0 || c.Brokers[0].State == brokerStarting {
 		return
 	}
-	if s, err := admin.DescribeStorage(ctx); err != nil {
+	s, err := admin.DescribeStorage(ctx)
+	if errors.Is(err, client.CodeClusterNotAuthorized) { // a tenant's status has no object store
+		return
+	}
+	if err != nil {
 		c.Warnings = append(c.Warnings, err.Error())
 	} else if s.InUse {
 		c.ObjectStore = &storageJSON{topiccmd.TierSizesJSON(s.TierSizes), cli.MillisOf(s.LastBackup)}

@@ -18,6 +18,8 @@ import (
 type certsOptions struct {
 	dir  string
 	days int
+	// gossipKnown says that this run has generated the gossip key, or has said where it comes from.
+	gossipKnown bool
 }
 
 // certsReport is what a command has written.
@@ -40,7 +42,8 @@ its own subdirectory.
 
 Certificates from another CA also work. File names follow Kubernetes and cert-manager: ca.crt,
 tls.crt, tls.key. A broker certificate must include the DNS name broker-ID.flotilla.internal in
-addition to the names that clients use. All brokers need the same gossip.key.`,
+addition to the names that clients use. All brokers need the same gossip.key. It is copied from
+--dir, so rotate it there too.`,
 		Example: " flotilla certs cluster 10.0.0.1 10.0.0.2 10.0.0.3 # three brokers and an administrator\n  flotilla " +
 			"certs broker 1 10.0.0.1 kafka-1.example.com    # flotilla-certs/broker-1, for --tls-dir of broker 1\n  " +
 			"flotilla certs client alice                             # flotilla-certs/client-alice, for --tls-dir of all " +
@@ -146,10 +149,16 @@ func issue(a *cli.App, o *certsOptions, name string, keep bool, f func(ca *secur
 	if err := f(ca, report.Dir); err != nil {
 		return err
 	}
+	mayBeStale := strings.HasPrefix(name, "broker-") && !made && !o.gossipKnown
+	o.gossipKnown = true
 	return a.Emit(report, func(w io.Writer) {
 		if made {
 			fmt.Fprintf(w, "created a certificate authority in %s: keep ca.key secret and back it up\n", o.dir)
 		}
 		fmt.Fprintf(w, "wrote %s\n", report.Dir)
+		if mayBeStale {
+			fmt.Fprintf(w, "copied %s: if the brokers' key was rotated since, replace both files with theirs\n",
+				filepath.Join(o.dir, secure.GossipFile))
+		}
 	})
 }

@@ -158,7 +158,7 @@ func TestSecretsMigrateAndRotate(t *testing.T) {
 	equal(t, to.awaitSealed(first), second)
 	equal(t, to.state().Mirrors[link.Name].Source.Password, "")
 
-	// A file that loses the key stops the mirror, which says so and goes on when the key is back.
+	// A file that loses the key is refused. A restart with it stops the mirror, which goes on when the key is back.
 	other, _ := newKeyFile(t)
 	replace := func(data []byte) {
 		equal(t, os.WriteFile(path+".new", data, 0o600), nil)
@@ -166,6 +166,12 @@ func TestSecretsMigrateAndRotate(t *testing.T) {
 	}
 	newest, _, _ := bytes.Cut(try(os.ReadFile(path)).must(t), []byte("\n"))
 	replace(try(os.ReadFile(other)).must(t))
+	to.awaitClusterWarnings("broker 1 keeps its previous", "broker 2 keeps", "broker 3 keeps", "lacks key "+second)
+	for _, id := range to.Running() {
+		try(inspect.Of(to.Broker(id)).Route.Metadata.OpenSource(to.state().Mirrors[link.Name])).must(t)
+		to.Stop(id)
+		to.Restart(id, func(cfg *broker.Config) { cfg.SecretsKeyFile = path })
+	}
 	to.awaitClusterWarnings("secrets key " + second + " is missing on brokers 1, 2, 3")
 	to.awaitWarning("cannot decrypt")
 	producer := from.kafka(kgo.DialTLSConfig(trusting(source)),

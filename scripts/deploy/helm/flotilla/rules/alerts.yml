@@ -68,6 +68,19 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} detected replica divergence"
           runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillareplicasdiffer
+      - alert: FlotillaCertificateExpiring
+        expr: flotilla_tls_certificate_expiry_timestamp_seconds and flotilla_tls_certificate_renewal_due == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "the {{ $labels.role }} certificate of {{ $labels.instance }} is valid only until {{ $value | humanizeTimestamp }}"
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillacertificateexpiring
+      - alert: FlotillaTLSFileRefused
+        expr: flotilla_tls_refused_files > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses a new TLS file: correct it before the broker restarts"
+          runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillatlsfilerefused
       - alert: FlotillaConnectionsRefused
         expr: increase(flotilla_connections_refused_total[10m]) > 0
         labels: {severity: warning}

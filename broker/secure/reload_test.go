@@ -1,0 +1,326 @@
+package secure
+
+import (
+	"bytes"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+const day = 24 * time.Hour
+
+// signed is a certificate with its key.
+type signed struct {
+	*x509.Certificate
+	key *ecdsa.PrivateKey
+}
+
+type (
+	certOption func(*signed)
+	contents   map[string]string // by file
+)
+
+func noError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// sign makes a certificate for broker 1 that lasts a year. Without a parent, it is self-signed.
+func sign(t *testing.T, parent *signed, options ...certOption) *signed {
+	t.Helper()
+	cert, err := template("broker-1", 365*day)
+	noError(t, err)
+	cert.DNSNames = []string{BrokerName("1"), "one.example"}
+	s := &signed{Certificate: cert}
+	s.key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	noError(t, err)
+	for _, option := range options {
+		option(s)
+	}
+	if parent == nil {
+		parent = s
+	}
+	der, err := x509.CreateCertificate(rand.Reader, cert, parent.Certificate, s.key.Public(), parent.key)
+	noError(t, err)
+	s.Certificate, err = x509.ParseCertificate(der)
+	noError(t, err)
+	return s
+}
+
+func asCA(s *signed) {
+	s.Subject.CommonName, s.DNSNames = "CA", nil
+	s.IsCA, s.BasicConstraintsValid, s.KeyUsage = true, true, x509.KeyUsageCertSign
+	valid(-1000*day, 1000*day)(s)
+}
+
+func valid(from, to time.Duration) certOption {
+	return func(s *signed) { s.NotBefore, s.NotAfter = time.Now().Add(from), time.Now().Add(to) }
+}
+
+func named(names ...string) certOption         { return func(s *signed) { s.DNSNames = names } }
+func usedFor(u ...x509.ExtKeyUsage) certOption { return func(s *signed) { s.ExtKeyUsage = u } }
+func withKey(key *ecdsa.PrivateKey) certOption { return func(s *signed) { s.key = key } }
+
+func bundleOf(certs ...*signed) contents {
+	var text []byte
+	for _, c := range certs {
+		text = append(text, encodeCert(c.Raw)...)
+	}
+	return contents{CAFile: string(text)}
+}
+
+func pairOf(t *testing.T, chain ...*signed) contents {
+	key, err := encodeKey(chain[0].key)
+	noError(t, err)
+	return contents{CertFile: bundleOf(chain...)[CAFile], KeyFile: string(key)}
+}
+
+func gossipOf(keys ...byte) contents {
+	var lines []string
+	for _, k := range keys {
+		lines = append(lines, base64.StdEncoding.EncodeToString(bytes.Repeat([]byte{k}, gossipKeyLen)))
+	}
+	return contents{GossipFile: strings.Join(lines, "\n")}
+}
+
+func (c contents) and(more ...contents) contents {
+	all := maps.Clone(c)
+	for _, m := range more {
+		maps.Copy(all, m)
+	}
+	return all
+}
+
+func (c contents) writeTo(t *testing.T, dir string) string {
+	for name, text := range c {
+		noError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+	}
+	return dir
+}
+
+func (c contents) open(t *testing.T) *Identity {
+	return open(t, gossipOf(1).and(c).writeTo(t, t.TempDir()), Require)
+}
+
+var brokerOne = Needs{Broker: "1", Hosts: []string{"one.example"}, Gossips: true}
+
+func (c contents) reload(t *testing.T, i *Identity) error {
+	c.writeTo(t, i.dir)
+	_, err := i.ReloadFor(brokerOne)
+	return err
+}
+
+func (c contents) mustBeUsedBy(t *testing.T, i *Identity) {
+	t.Helper()
+	got, want := i.current.Load(), c.open(t).current.Load()
+	if !got.sameTLS(want) || !slices.EqualFunc(got.gossip, want.gossip, bytes.Equal) {
+		t.Errorf("other files are in use; refused: %v", i.Refused())
+	}
+}
+
+func TestReloadRefusesUnusableFiles(t *testing.T) {
+	ca, other := sign(t, nil, asCA), sign(t, nil, asCA)
+	old := bundleOf(ca).and(pairOf(t, sign(t, ca)), gossipOf(1))
+	under := func(option certOption) contents {
+		intermediate := sign(t, ca, asCA, option)
+		return pairOf(t, sign(t, intermediate), intermediate)
+	}
+	short, err := ecdsa.GenerateKey(elliptic.P224(), rand.Reader)
+	noError(t, err)
+	for name, c := range map[string]struct {
+		files contents
+		says  string
+	}{
+		"expired":              {pairOf(t, sign(t, ca, valid(-day, -time.Minute))), "expired at"},
+		"not yet valid":        {pairOf(t, sign(t, ca, valid(day, 2*day))), "not valid before"},
+		"foreign":              {pairOf(t, sign(t, other)), "unknown authority"},
+		"another broker":       {pairOf(t, sign(t, ca, named(BrokerName("2"), "one.example"))), BrokerName("1")},
+		"another host":         {pairOf(t, sign(t, ca, named(BrokerName("1")))), "host: one.example"},
+		"server only":          {pairOf(t, sign(t, ca, usedFor(x509.ExtKeyUsageServerAuth))), "client usage"},
+		"client only":          {pairOf(t, sign(t, ca, usedFor(x509.ExtKeyUsageClientAuth))), "server usage"},
+		"short key":            {pairOf(t, sign(t, ca, withKey(short))), "too short"},
+		"no intermediate":      {pairOf(t, sign(t, sign(t, ca, asCA))), "unknown authority"},
+		"expired intermediate": {under(valid(-day, -time.Minute)), "expired at"},
+		"server intermediate":  {under(usedFor(x509.ExtKeyUsageServerAuth)), "client usage"},
+		"foreign CA":           {bundleOf(other), "own certificate"},
+		"expired CA":           {bundleOf(sign(t, nil, asCA, withKey(ca.key), valid(-day, -time.Minute))), "expired at"},
+		"stale gossip key":     {gossipOf(2), GossipFile},
+		"another cluster":      {bundleOf(other).and(pairOf(t, sign(t, other)), gossipOf(2)), "another cluster"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			i := old.open(t)
+			err := c.files.reload(t, i)
+			if !errors.Is(err, ErrFiles) || !strings.Contains(fmt.Sprint(i.Refused()), c.says) {
+				t.Errorf("want %q: %v", c.says, err)
+			}
+			old.mustBeUsedBy(t, i)
+			open(t, i.dir, Require) // a start checks only the format
+			noError(t, old.reload(t, i))
+			noError(t, errors.Join(i.Refused()...))
+		})
+	}
+}
+
+func orders(names []string) (all [][]string) {
+	if len(names) == 1 {
+		return [][]string{names}
+	}
+	for n, last := range names {
+		for _, rest := range orders(slices.Delete(slices.Clone(names), n, n+1)) {
+			all = append(all, append(rest, last))
+		}
+	}
+	return all
+}
+
+func TestReloadTakesRotationsInAnyOrder(t *testing.T) {
+	ca, next := sign(t, nil, asCA), sign(t, nil, asCA)
+	intermediate := sign(t, ca, asCA)
+	old := bundleOf(ca).and(pairOf(t, sign(t, ca)))
+	for name, steps := range map[string][]contents{
+		"certificate":         {pairOf(t, sign(t, ca))},
+		"wildcard":            {pairOf(t, sign(t, ca, named("*.flotilla.internal", "*.example")))},
+		"intermediate":        {pairOf(t, sign(t, intermediate), intermediate), bundleOf(intermediate)},
+		"CA":                  {bundleOf(ca, next), pairOf(t, sign(t, next)), bundleOf(next)},
+		"CA with its key":     {bundleOf(sign(t, nil, asCA, withKey(ca.key)))},
+		"gossip key":          {gossipOf(1, 2), gossipOf(2, 1), gossipOf(2)},
+		"gossip step skipped": {gossipOf(2, 1), gossipOf(2)},
+		"all at once":         {bundleOf(next).and(pairOf(t, sign(t, next)), gossipOf(1, 2))},
+	} {
+		t.Run(name, func(t *testing.T) {
+			before := old
+			for _, step := range steps {
+				for _, order := range orders(slices.Sorted(maps.Keys(step))) {
+					i := before.open(t)
+					var err error
+					for _, file := range order {
+						err = contents{file: step[file]}.reload(t, i)
+						noError(t, i.Check(brokerOne))
+					}
+					noError(t, err)
+					before.and(step).mustBeUsedBy(t, i)
+				}
+				before = before.and(step)
+			}
+		})
+	}
+}
+
+func TestReloadFollowsAKubernetesSecret(t *testing.T) {
+	dir := t.TempDir()
+	mount := func() contents {
+		ca := sign(t, nil, asCA)
+		files := bundleOf(ca).and(pairOf(t, sign(t, ca)), gossipOf(1))
+		noError(t, os.Symlink(files.writeTo(t, t.TempDir()), filepath.Join(dir, "..data_tmp")))
+		noError(t, os.Rename(filepath.Join(dir, "..data_tmp"), filepath.Join(dir, "..data")))
+		return files
+	}
+	for name := range mount() {
+		noError(t, os.Symlink(filepath.Join("..data", name), filepath.Join(dir, name)))
+	}
+	i := open(t, dir, Require)
+	next := mount()
+	noError(t, contents{}.reload(t, i))
+	next.mustBeUsedBy(t, i)
+}
+
+func TestReloadRetriesACertificateUntilItIsValid(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca := sign(t, nil, asCA)
+		i, early := bundleOf(ca).and(pairOf(t, sign(t, ca))).open(t), pairOf(t, sign(t, ca, valid(3*time.Second, day)))
+		if err := early.reload(t, i); err == nil {
+			t.Error("the certificate was taken too early")
+		}
+		time.Sleep(5 * time.Second)
+		noError(t, contents{}.reload(t, i))
+		bundleOf(ca).and(early).mustBeUsedBy(t, i)
+	})
+}
+
+func TestReloadReplacesFlawedFiles(t *testing.T) {
+	ca, public, past := sign(t, nil, asCA), sign(t, nil, asCA), valid(-day, -time.Minute)
+	expiredCA := sign(t, nil, asCA, past)
+	forSingleBroker := func() contents {
+		return pairOf(t, sign(t, public, named("one.example"), usedFor(x509.ExtKeyUsageServerAuth)))
+	}
+	for _, c := range []struct{ old, next contents }{
+		{bundleOf(ca).and(pairOf(t, sign(t, ca, past))), pairOf(t, sign(t, ca))},
+		{bundleOf(ca, public).and(pairOf(t, sign(t, ca, past))), bundleOf(ca)},
+		{bundleOf(expiredCA).and(pairOf(t, sign(t, expiredCA))), bundleOf(ca).and(pairOf(t, sign(t, ca)))},
+		{bundleOf(ca).and(forSingleBroker()), forSingleBroker()},
+	} {
+		i := c.old.open(t)
+		if i.Check(brokerOne) == nil {
+			t.Error("the flaw is not found")
+		}
+		noError(t, c.next.reload(t, i))
+		c.old.and(c.next).mustBeUsedBy(t, i)
+
+		gossipOf(2).writeTo(t, i.dir) // a broker that reaches no other may have started with a stale key
+		_, err := i.ReloadFor(Needs{})
+		noError(t, err)
+		c.old.and(c.next, gossipOf(2)).mustBeUsedBy(t, i)
+	}
+}
+
+func TestRefusedFileDoesNotDelayARevocation(t *testing.T) {
+	ca, leaked := sign(t, nil, asCA), sign(t, nil, asCA)
+	for _, bad := range []contents{pairOf(t, sign(t, leaked)), {KeyFile: ""}, gossipOf(2)} {
+		i := bundleOf(ca, leaked).and(pairOf(t, sign(t, ca))).open(t)
+		session := &trust{identity: i, sent: []*x509.Certificate{sign(t, leaked).Certificate}, root: leaked.Certificate}
+		session.accepted.Store(i.current.Load())
+		for range 2 {
+			if err := bundleOf(ca).and(bad).reload(t, i); err == nil {
+				t.Error("nothing is refused")
+			}
+		}
+		if !session.withdrawn() {
+			t.Errorf("the session goes on after %v", i.Refused())
+		}
+	}
+}
+
+func TestExpiries(t *testing.T) {
+	soon := valid(-336*day, 29*day)
+	ca, ending, expired := sign(t, nil, asCA), sign(t, nil, asCA, soon), sign(t, nil, asCA, valid(-day, -time.Minute))
+	intermediate, renewed := sign(t, ca, asCA, soon), sign(t, nil, asCA, withKey(ending.key))
+	for name, c := range map[string]struct {
+		cas, pair contents
+		due       string
+	}{
+		"31 days left":           {bundleOf(ca), pairOf(t, sign(t, ca, valid(-334*day, 31*day))), ""},
+		"29 days left":           {bundleOf(ca), pairOf(t, sign(t, ca, soon)), RoleBroker},
+		"90 days, being renewed": {bundleOf(ca), pairOf(t, sign(t, ca, valid(-61*day, 29*day))), ""},
+		"a day, being renewed":   {bundleOf(ca), pairOf(t, sign(t, ca, valid(-17*time.Hour, 7*time.Hour))), ""},
+		"a day, not renewed":     {bundleOf(ca), pairOf(t, sign(t, ca, valid(-19*time.Hour, 5*time.Hour))), RoleBroker},
+		"CA":                     {bundleOf(ending), pairOf(t, sign(t, ending)), RoleIssuer},
+		"expired CA":             {bundleOf(expired), pairOf(t, sign(t, expired)), RoleIssuer},
+		"intermediate":           {bundleOf(ca), pairOf(t, sign(t, intermediate), intermediate), RoleIssuer},
+		"CA of clients":          {bundleOf(ca, ending), pairOf(t, sign(t, ca)), RoleOtherCA},
+		"renewed CA":             {bundleOf(ending, renewed), pairOf(t, sign(t, ending)), ""},
+	} {
+		var due []string
+		for _, e := range c.cas.and(c.pair).open(t).Expiries() {
+			if time.Now().After(e.Due) {
+				due = append(due, e.Role)
+			}
+		}
+		if strings.Join(due, " ") != c.due {
+			t.Errorf("%s: %q are due, want %q", name, due, c.due)
+		}
+	}
+}
