@@ -65,6 +65,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/storage/backup"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/disksched"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore/remote"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/ownership"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/storageadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/storage/tiering"
@@ -179,6 +180,8 @@ type Broker struct {
 
 	secretKeys keyring.File // empty without Config.SecretsKeyFile
 	secrets    *secrets.Keeper
+
+	storeCredentials, catalogCredentials remote.LastValid
 
 	// resolved has an IP address and port for each listen address with a host name.
 	resolved map[string]string

@@ -32,7 +32,7 @@ func (b *Broker) beginMetadataWrite() (end func()) {
 
 // localWarnings are what this broker adds to the warnings in the cluster's status.
 func (b *Broker) localWarnings() []string {
-	return slices.Concat(b.localStalls(), b.diskWarnings(), b.tlsWarnings())
+	return slices.Concat(b.localStalls(), b.diskWarnings(), b.tlsWarnings(), b.credentialWarnings())
 }
 
 // diskWarnings says when this broker's disk is the limit. That is no problem of the cluster, because nothing is broken.

@@ -88,6 +88,7 @@ func (b *Broker) openIcebergCatalog(context.Context) error {
 		return nil
 	}
 	cfg := b.cfg.Iceberg.external()
+	cfg.LastValid = &b.catalogCredentials
 	cfg.FallbackLocation = b.storeRoot() + "/" + warehouseFolder
 	client, err := restcatalog.New(cfg)
 	if err != nil {

@@ -135,7 +135,13 @@ func cloudOpener[C any, S cloudStore](newStore func(C) (S, error), cfg C) storeO
 
 // open sends no request, so that a broker starts while the store is down. The store is nil if none is configured.
 func (c ObjectStoreConfig) open(memoryLimit int64) (_ objectstore.Store, closeStore func(), _ error) {
+	return c.openKeeping(memoryLimit, new(remote.LastValid))
+}
+
+// openKeeping is open for a caller that reports a refused credentials file.
+func (c ObjectStoreConfig) openKeeping(memoryLimit int64, last *remote.LastValid) (objectstore.Store, func(), error) {
 	o := c.options()
+	o.LastValid = last
 	if c.hasFileNamedAuto() {
 		o.CredentialsFile, o.WorkloadIdentity = autoCredentials, false
 	}
@@ -157,7 +163,7 @@ func (b *Broker) openBucket(context.Context) error {
 		b.log.Warn("the object store's credentials come from the file named auto: name it as ./auto, " +
 			"or remove it to use workload identity")
 	}
-	store, closeStore, err := b.cfg.ObjectStore.open(b.cfg.Memory.LimitBytes)
+	store, closeStore, err := b.cfg.ObjectStore.openKeeping(b.cfg.Memory.LimitBytes, &b.storeCredentials)
 	if err == nil {
 		b.bucket, b.closers = store, append(b.closers, closeStore)
 	}

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore/remote"
 	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
@@ -24,8 +25,9 @@ type authenticator interface {
 func newAuthenticator(cfg Config, endpoint *url.URL, transport http.RoundTripper) (authenticator, error) {
 	switch cfg.Auth {
 	case AuthToken:
-		_, err := readSecret(cfg.CredentialsFile)
-		return tokenFile{path: cfg.CredentialsFile}, err
+		f := tokenFile{path: cfg.CredentialsFile, last: cfg.LastValid}
+		_, err := f.read()
+		return f, err
 	case AuthOAuth2:
 		return newOAuth2(cfg, endpoint, transport)
 	case AuthSigV4:
@@ -46,10 +48,15 @@ func (anonymous) close()                                            {}
 type tokenFile struct {
 	anonymous
 	path string
+	last *remote.LastValid
+}
+
+func (f tokenFile) read() (string, error) {
+	return remote.ReadOrKeep(f.last, func() (string, error) { return readSecret(f.path) })
 }
 
 func (f tokenFile) authorize(req *http.Request, _ []byte) ([]string, error) {
-	token, err := readSecret(f.path)
+	token, err := f.read()
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,8 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
+
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore/remote"
 )
 
 // The values of Config.Auth.
@@ -31,6 +33,8 @@ type Config struct {
 	// Auth is none, token, oauth2, sigv4 or google. CredentialsFile has the token, CLIENT:SECRET, AWS keys or Google's
 	// JSON, and may be replaced while the client is in use.
 	Auth, CredentialsFile string
+	// LastValid, if set, keeps the credentials in use while that file is missing or malformed.
+	LastValid *remote.LastValid
 	// OAuth2URL defaults to the catalog's own token route, and Scope to "catalog".
 	OAuth2URL, Scope string
 	// Region and Service are for sigv4. They default to those in the name of an AWS host, or else to us-east-1 and

@@ -18,7 +18,8 @@ type googleLogin struct {
 
 func newGoogleLogin(cfg Config) (authenticator, error) {
 	tokens, err := gcs.NewTokens(remote.Options{Dial: cfg.Dial, CredentialsFile: cfg.CredentialsFile,
-		WorkloadIdentity: cfg.CredentialsFile == WorkloadIdentity}, googleScope)
+		WorkloadIdentity: cfg.CredentialsFile == WorkloadIdentity,
+		LastValid:        cfg.LastValid}, googleScope)
 	if err != nil {
 		return nil, err
 	}

@@ -22,6 +22,7 @@ const defaultLifetime = time.Hour
 // clientGrant gets tokens by the client credentials grant, and renews each after half of its lifetime.
 type clientGrant struct {
 	path, tokenURL, scope string
+	last                  *remote.LastValid
 	client                *http.Client
 	renewal               *remote.Renewal[string]
 }
@@ -29,6 +30,7 @@ type clientGrant struct {
 func newOAuth2(cfg Config, endpoint *url.URL, transport http.RoundTripper) (authenticator, error) {
 	g := &clientGrant{
 		path:     cfg.CredentialsFile,
+		last:     cfg.LastValid,
 		tokenURL: cmp.Or(cfg.OAuth2URL, versionURL(endpoint)+"/oauth/tokens"),
 		scope:    cmp.Or(cfg.Scope, "catalog"),
 		client: &http.Client{
@@ -44,15 +46,20 @@ func newOAuth2(cfg Config, endpoint *url.URL, transport http.RoundTripper) (auth
 }
 
 func (g *clientGrant) readClient() (id, secret string, _ error) {
+	text, err := remote.ReadOrKeep(g.last, g.readFile)
+	id, secret, _ = strings.Cut(text, ":")
+	return id, secret, err
+}
+
+func (g *clientGrant) readFile() (string, error) {
 	text, err := readSecret(g.path)
 	if err != nil {
-		return "", "", err
+		return "", err
 	}
-	id, secret, _ = strings.Cut(text, ":")
-	if id == "" || secret == "" {
-		return "", "", errors.New("the file must have the line CLIENT:SECRET")
+	if id, secret, _ := strings.Cut(text, ":"); id == "" || secret == "" {
+		return "", errors.New("the file must have the line CLIENT:SECRET")
 	}
-	return id, secret, nil
+	return text, nil
 }
 
 func (g *clientGrant) fetch(ctx context.Context) (string, time.Time, error) {

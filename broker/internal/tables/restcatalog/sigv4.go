@@ -30,7 +30,8 @@ func newSigV4(cfg Config, endpoint *url.URL) (authenticator, error) {
 	}
 	region, service = cmp.Or(cfg.Region, region), cmp.Or(cfg.Service, service)
 	keys, err := s3.NewKeys(s3.Config{Region: region, Options: remote.Options{Dial: cfg.Dial,
-		CredentialsFile: cfg.CredentialsFile, WorkloadIdentity: cfg.CredentialsFile == WorkloadIdentity}})
+		CredentialsFile: cfg.CredentialsFile, WorkloadIdentity: cfg.CredentialsFile == WorkloadIdentity,
+		LastValid: cfg.LastValid}})
 	if err != nil {
 		return nil, err
 	}

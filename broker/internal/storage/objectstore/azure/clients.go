@@ -59,7 +59,7 @@ func (c *clients) current() (*service.Client, error) {
 	if c.identity != nil {
 		return c.client, nil
 	}
-	s, err := readSecret(c.cfg)
+	s, err := remote.ReadOrKeep(c.cfg.LastValid, func() (secret, error) { return readSecret(c.cfg) })
 	if err != nil {
 		return nil, err
 	}

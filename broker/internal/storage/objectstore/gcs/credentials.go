@@ -16,6 +16,7 @@ import (
 	"golang.org/x/oauth2/jwt"
 
 	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore"
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore/remote"
 	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
@@ -42,6 +43,7 @@ var refusalCode = regexp.MustCompile(`\b(invalid_(request|client|grant|scope|tar
 // an HTTP client of their own, and read a developer's login from the home directory.
 type source struct {
 	path         string // empty: the metadata server
+	last         *remote.LastValid
 	metadataHost string
 	auto         bool
 	scope        string // the metadata server issues those of the machine instead
@@ -62,11 +64,15 @@ func (s *source) failure(err error) error {
 	return err
 }
 
-// read returns the present content of the credentials file, or nil if the source has no file.
+// read returns the last valid content of the credentials file, or nil if the source has no file.
 func (s *source) read() ([]byte, error) {
 	if s.path == "" {
 		return nil, nil
 	}
+	return remote.ReadOrKeep(s.last, s.readFile)
+}
+
+func (s *source) readFile() ([]byte, error) {
 	text, err := textfile.ReadFile(s.path, credentialsBytesMax)
 	if err != nil { // without the path, in case the operator passed the secret itself
 		return nil, fmt.Errorf("reading the credentials file: %w", errors.Unwrap(err))

@@ -31,7 +31,7 @@ type grant struct {
 
 // NewTokens returns the tokens of an OAuth scope, for the credentials of the options. It sends no request.
 func NewTokens(o remote.Options, scope string) (*Tokens, error) {
-	source := &source{path: o.CredentialsFile}
+	source := &source{path: o.CredentialsFile, last: o.LastValid}
 	if o.WorkloadIdentity {
 		source = autoSource()
 	}

@@ -31,6 +31,8 @@ type Options struct {
 	Endpoint string
 	// CredentialsFile has static credentials. Exactly one of it and WorkloadIdentity is set.
 	CredentialsFile string
+	// LastValid, if set, keeps the credentials in use while that file is missing or malformed.
+	LastValid *LastValid
 	// WorkloadIdentity takes credentials from the platform. Without it, a store never looks for any.
 	WorkloadIdentity bool
 	// CAFile replaces the system's certificate authorities for the endpoint.

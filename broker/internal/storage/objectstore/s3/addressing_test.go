@@ -70,7 +70,7 @@ func TestAFixedHostGetsSignedRequests(t *testing.T) {
 	other := httptest.NewServer(http.NotFoundHandler())
 	defer other.Close()
 	endpoint, _ := url.Parse(other.URL)
-	core, err := newCore(endpoint, route{host: signedServer(t)}, defaultRegion, credentialsFile(dummyKeys(t)),
+	core, err := newCore(endpoint, route{host: signedServer(t)}, defaultRegion, credentialsFile{path: dummyKeys(t)},
 		other.Client().Transport)
 	if err != nil {
 		t.Fatal(err)

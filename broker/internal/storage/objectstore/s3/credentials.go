@@ -7,6 +7,7 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/flotilla-log/flotilla/broker/internal/storage/objectstore/remote"
 	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
@@ -14,16 +15,23 @@ const credentialsBytesMax = 64 << 10
 
 // credentialsFile is a credentials.Provider that reads its file for each request, so that rotation needs no restart.
 // minio-go's own provider would run a credential_process, and its errors can quote the file.
-type credentialsFile string
+type credentialsFile struct {
+	path string
+	last *remote.LastValid
+}
 
 func (credentialsFile) IsExpired() bool { return true }
 
-func (path credentialsFile) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
-	return path.Retrieve()
+func (f credentialsFile) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
+	return f.Retrieve()
 }
 
-func (path credentialsFile) Retrieve() (credentials.Value, error) {
-	text, err := textfile.ReadFile(string(path), credentialsBytesMax)
+func (f credentialsFile) Retrieve() (credentials.Value, error) {
+	return remote.ReadOrKeep(f.last, f.read)
+}
+
+func (f credentialsFile) read() (credentials.Value, error) {
+	text, err := textfile.ReadFile(f.path, credentialsBytesMax)
 	if err != nil { // without the path, in case the operator passed the secret itself
 		return credentials.Value{}, fmt.Errorf("reading the credentials file: %w", errors.Unwrap(err))
 	}

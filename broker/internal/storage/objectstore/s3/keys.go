@@ -18,7 +18,7 @@ type Keys struct {
 
 // NewKeys uses the credentials, the region and Dial of a configuration. It sends no request.
 func NewKeys(cfg Config) (*Keys, error) {
-	k := &Keys{file: credentialsFile(cfg.CredentialsFile)}
+	k := &Keys{file: credentialsFile{cfg.CredentialsFile, cfg.LastValid}}
 	var err error
 	if cfg.WorkloadIdentity {
 		k.identity, err = newIdentity(cfg, os.Getenv)

@@ -89,7 +89,7 @@ func New(cfg Config) (*Store, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	var keys credentials.Provider = credentialsFile(cfg.CredentialsFile)
+	var keys credentials.Provider = credentialsFile{cfg.CredentialsFile, cfg.LastValid}
 	var id *identity
 	var err error
 	if cfg.WorkloadIdentity {

@@ -94,3 +94,14 @@ func FuzzCredentials(f *testing.F) {
 		}
 	})
 }
+
+func TestMalformedFileLeavesTheLastCredentials(t *testing.T) {
+	f := credentialsFile{dummyKeys(t), new(remote.LastValid)}
+	const next = "aws_secret_access_key=secret\naws_access_key_id="
+	for _, step := range [][2]string{{"", ""}, {next + "a", "a"}, {next, "a"}, {next + "b", "b"}, {"", "b"}} {
+		writeFile(t, f.path, step[0])
+		if got, err := f.Retrieve(); got.AccessKeyID != step[1] || (err != nil) != (step[1] == "") {
+			t.Errorf("%q: key %q, %v", step[0], got.AccessKeyID, err)
+		}
+	}
+}
