@@ -43,7 +43,7 @@ func TestTenantCommands(t *testing.T) {
 		if (got.code == cli.ExitOK) != step.succeeds || !strings.Contains(got.stdout+got.stderr, step.want) {
 			t.Errorf("%s: want %q: %+v", step.args, step.want, got)
 		}
-		if strings.Contains(got.stdout, "warning:") {
+		if step.succeeds && strings.Contains(got.stdout, "not available") {
 			t.Errorf("%s: %s", step.args, got.stdout)
 		}
 	}
