@@ -76,14 +76,10 @@ func (k *Keeper) reload() {
 	}
 }
 
-// keysInUse returns the IDs of the cluster's key, and of the keys that stored secrets are encrypted under.
-func (k *Keeper) keysInUse() []string {
-	s := k.route.Metadata.Latest()
-	ids := []string{s.SecretsKey}
-	if slices.Equal(k.cfg.Keys.IDs(), ids) {
-		return ids // the file has no other key to lose
-	}
-	for _, secret := range s.Secrets() {
+// keysInUse returns the IDs of the keys that stored secrets are encrypted under. The cluster's key may not be among
+// them, as after a start with the wrong file, and can then be replaced.
+func (k *Keeper) keysInUse() (ids []string) {
+	for _, secret := range k.route.Metadata.Latest().Secrets() {
 		if !slices.Contains(ids, secret.KeyID) {
 			ids = append(ids, secret.KeyID)
 		}
