@@ -99,6 +99,9 @@ type Config struct {
 	// closing an open cluster while it runs.
 	TLSDir  string
 	TLSMode secure.Mode
+	// PlaintextListeners are the client listeners that accept connections without TLS even with secure.Require. Their
+	// clients must log in, and ACLs apply. A listener may have several entries.
+	PlaintextListeners []PlaintextListener
 
 	// TLSNames makes user names from the subjects of client certificates, for each listener.
 	TLSNames secure.Names
@@ -482,6 +485,7 @@ func (c *Config) Validate() error {
 		add(p.IsValid() && !p.Addr().Is4In6(), "the trusted proxy %s is not a plain IPv4 or IPv6 network", p)
 	}
 	errs = append(errs, c.checkKafkaListeners()...)
+	c.validatePlaintext(add)
 	for name := range c.TLSNames {
 		add(c.hasListener(name), "certificate name mapping rules refer to unknown listener %s", name)
 	}

@@ -70,7 +70,7 @@ func (b *Broker) protection(of listener) func(string, net.Listener, ...string) n
 		if of.certificateOnly {
 			l = b.protect(l, alpn...)
 		} else if l = b.quotas.Listener(l); b.security != nil {
-			l = b.audit.Listener(b.security.LoginListener(l, b.cfg.TLSNames.Of(name), alpn...), name)
+			l = b.audit.Listener(b.loginListener(of.protocol, name, l, alpn), name)
 		}
 		if b.security != nil && !of.protocol.Reauthenticates {
 			l = secure.Ending(l)

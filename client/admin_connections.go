@@ -33,6 +33,9 @@ type ClientConnection struct {
 	Shared bool
 	// BytesIn is what the broker has received, and BytesOut what it has sent.
 	BytesIn, BytesOut TrafficCount
+	// Encryption is "tls" or "none". It is empty if that is unknown: the client has not completed a handshake or sent
+	// anything else, or a broker of an older release has reported or forwarded the entry.
+	Encryption string
 }
 
 // ClientConnectionFilter selects the connections that match all fields that are set.
@@ -94,7 +97,7 @@ func (a *Admin) CloseClientConnection(ctx context.Context, id, reason string) (C
 func fromClientConnection(c *pb.ClientConnection) ClientConnection {
 	out := ClientConnection{ID: c.GetId(), Broker: c.GetBroker(), Protocol: c.GetProtocol(), Listener: c.GetListener(),
 		WebSocket: c.GetWebsocket(), User: c.GetUser(), ClientID: c.GetClientId(), Software: c.GetSoftware(),
-		Address: c.GetAddress(), Since: time.UnixMilli(c.GetSinceMs()), Shared: c.GetShared(),
+		Address: c.GetAddress(), Since: time.UnixMilli(c.GetSinceMs()), Shared: c.GetShared(), Encryption: c.GetEncryption(),
 		BytesIn: fromTrafficCount(c.GetBytesIn()), BytesOut: fromTrafficCount(c.GetBytesOut())}
 	if ms := c.GetClosedMs(); ms != 0 {
 		out.Closed = time.UnixMilli(ms)

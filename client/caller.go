@@ -70,3 +70,9 @@ func (l login) GetRequestMetadata(context.Context, ...string) (map[string]string
 
 // RequireTransportSecurity keeps the password from going over an open connection.
 func (l login) RequireTransportSecurity() bool { return true }
+
+// plaintextLogin is a password or token that may be sent without TLS.
+type plaintextLogin struct{ credentials.PerRPCCredentials }
+
+// RequireTransportSecurity is false: the program has asked for that.
+func (plaintextLogin) RequireTransportSecurity() bool { return false }

@@ -24,6 +24,7 @@ type config struct {
 	tlsDir         string
 	login          *login      // nil: none
 	token          TokenSource // nil: none
+	plaintextLogin bool
 	dial           []grpc.DialOption
 	requestTimeout time.Duration
 	metadataMaxAge time.Duration
@@ -54,9 +55,9 @@ func (c *config) validate() error {
 	switch {
 	case c.login != nil && c.token != nil:
 		return errors.New("client: use either a password or a token, not both")
-	case (c.login != nil || c.token != nil) && c.tls == nil:
-		return errors.New(
-			"client: a password or token needs WithTLS or WithTLSDir: it would be sent in plain text")
+	case (c.login != nil || c.token != nil) && c.tls == nil && !c.plaintextLogin:
+		return errors.New("client: a password or token needs WithTLS or WithTLSDir: it would be sent in plain text, " +
+			"which only WithPlaintextLogin allows")
 	case c.login != nil && (c.login.name == "" || strings.Contains(c.login.name, ":")):
 		return fmt.Errorf("client: invalid user name %q", c.login.name)
 	case c.requestTimeout <= 0 || c.metadataMaxAge <= 0 || c.metadataMaxIdle <= 0:
@@ -74,15 +75,22 @@ func (c *config) dialOptions() []grpc.DialOption {
 		opts = append(opts, grpc.WithTransportCredentials(c.tls))
 	}
 	if c.login != nil {
-		opts = append(opts, grpc.WithPerRPCCredentials(*c.login))
+		opts = append(opts, c.loginOption(*c.login))
 	}
 	if c.token != nil {
-		opts = append(opts, grpc.WithPerRPCCredentials(c.token))
+		opts = append(opts, c.loginOption(c.token))
 	}
 	if c.tracing != nil {
 		opts = append(opts, grpc.WithChainUnaryInterceptor(c.tracing.call))
 	}
 	return append(opts, c.dial...)
+}
+
+func (c *config) loginOption(secret credentials.PerRPCCredentials) grpc.DialOption {
+	if c.plaintextLogin && c.tls == nil {
+		secret = plaintextLogin{secret}
+	}
+	return grpc.WithPerRPCCredentials(secret)
 }
 
 // WithClientID names the program to the brokers' operators. Default "flotilla-go".
@@ -112,16 +120,22 @@ func WithTLSDir(dir string) Option {
 	}
 }
 
-// WithUser logs in with a password, for clients without a certificate of their own. It needs TLS.
+// WithUser logs in with a password, for clients without a certificate of their own. It needs TLS or
+// WithPlaintextLogin.
 func WithUser(name, password string) Option {
 	return func(c *config) { c.login = &login{name, password} }
 }
 
-// WithToken logs in with a JSON web token, for clients without a certificate of their own. It needs TLS.
+// WithToken logs in with a JSON web token, for clients without a certificate of their own. It needs TLS or
+// WithPlaintextLogin.
 func WithToken(source TokenSource) Option { return func(c *config) { c.token = source } }
 
 // WithTokenFile is WithToken with the token in a file, which is read again for each call.
 func WithTokenFile(path string) Option { return WithToken(tokenFile(path)) }
+
+// WithPlaintextLogin lets a client without TLS send its password or token, which anyone on the network path can then
+// read. It is for brokers with --plaintext-listeners grpc. A client with TLS ignores it, and never falls back.
+func WithPlaintextLogin() Option { return func(c *config) { c.plaintextLogin = true } }
 
 // WithDialOptions adds gRPC options; they go last, so they can override what the client sets. With any such option,
 // workers use gRPC's standard codec, which takes more CPU time, so that interceptors see the messages of the schema.

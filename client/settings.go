@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
@@ -29,6 +30,8 @@ type Settings struct {
 	TokenFile string
 	// Timeout is that of WithRequestTimeout. Default 30 s.
 	Timeout time.Duration
+	// PlaintextLogin is WithPlaintextLogin.
+	PlaintextLogin bool
 }
 
 // setting is one of them, as files and variables have it.
@@ -56,6 +59,10 @@ var settings = []setting{
 	{"user", text(func(s *Settings) *string { return &s.User })},
 	{"password-file", text(func(s *Settings) *string { return &s.PasswordFile })},
 	{"token-file", text(func(s *Settings) *string { return &s.TokenFile })},
+	{"plaintext-login", func(s *Settings, value string) (err error) {
+		s.PlaintextLogin, err = strconv.ParseBool(value)
+		return err
+	}},
 	{"timeout", func(s *Settings, value string) (err error) {
 		s.Timeout, err = units.ParseDuration(value)
 		return err
@@ -146,6 +153,9 @@ func (s Settings) New(opts ...Option) (*Client, error) {
 	}
 	if s.TokenFile != "" {
 		all = append(all, WithTokenFile(s.TokenFile))
+	}
+	if s.PlaintextLogin {
+		all = append(all, WithPlaintextLogin())
 	}
 	brokers := s.Brokers
 	if len(brokers) == 0 {

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"slices"
 	"sync"
@@ -36,6 +37,16 @@ func (i *Identity) LoginListener(l net.Listener, names Mapping, protocols ...str
 	return &listener{Listener: l, identity: i, names: names, protocols: protocols, logins: true, pending: i.newPort(l)}
 }
 
+// PlaintextListener is a LoginListener that also accepts connections without TLS from the addresses for which from
+// returns true. Their clients must log in, like those without a certificate. In the modes Allow and Prefer, it is no
+// different from a LoginListener, which then accepts any connection without TLS as api.Anonymous.
+func (i *Identity) PlaintextListener(
+	l net.Listener, from func(net.Addr) bool, names Mapping, protocols ...string,
+) net.Listener {
+	return &listener{Listener: l, identity: i, names: names, protocols: protocols, logins: true, pending: i.newPort(l),
+		plaintextFrom: from}
+}
+
 // LogTo makes later listeners log when they reach their limit of unauthenticated connections. It must not be called
 // concurrently with Listener or LoginListener.
 func (i *Identity) LogTo(logger hclog.Logger) {
@@ -51,6 +62,8 @@ type listener struct {
 	protocols []string
 	logins    bool
 	pending   *preauth.Port
+
+	plaintextFrom func(net.Addr) bool // may be nil
 }
 
 func (l *listener) Accept() (net.Conn, error) {
@@ -100,21 +113,21 @@ type Conn struct {
 	raw   *tlsio.Raw // below tls; set before it
 	first []byte     // the first byte of a client that does not speak TLS, until Read has returned it
 
-	offered []string // set by begin
-	trust   *trust   // set by begin, if the client has a certificate
+	plaintext atomic.Bool // set by begin, if the client does not speak TLS
+	offered   []string    // set by begin
+	trust     *trust      // set by begin, if the client has a certificate
 }
 
 var _ api.Conn = (*Conn)(nil)
 
-// handshakeRecord is the first byte of TLS. Neither Kafka's protocol, HTTP, gRPC nor that between brokers begins with
-// it.
+// handshakeRecord is the first byte of TLS. No protocol of clients or brokers begins with it.
 const handshakeRecord = 0x16
 
 // begin finds out what the client speaks and shakes hands.
 func (c *Conn) begin() error {
 	c.once.Do(func() {
 		c.err = c.shake()
-		if t := c.tls.Load(); c.err == nil && (t == nil || len(t.ConnectionState().PeerCertificates) > 0) {
+		if t := c.tls.Load(); c.anonymous() || t != nil && len(t.ConnectionState().PeerCertificates) > 0 {
 			c.Known()
 		}
 	})
@@ -124,15 +137,41 @@ func (c *Conn) begin() error {
 // Known implements api.Conn.
 func (c *Conn) Known() { c.pending.Leave() }
 
+// anonymous reports whether the client needs no login, because it came without TLS to a cluster that is still open.
+func (c *Conn) anonymous() bool { return c.plaintext.Load() && c.l.identity.mode != Require }
+
+func (c *Conn) mayOmitTLS() bool {
+	return c.l.identity.mode != Require || c.l.plaintextFrom != nil && c.l.plaintextFrom(c.RemoteAddr())
+}
+
+// readFirst gives a silent client that must log in as much time as the TLS handshake would.
+func (c *Conn) readFirst() (b [1]byte, err error) {
+	if c.l.identity.mode == Require {
+		timeout := time.AfterFunc(handshakeTimeout, func() { _ = c.Conn.Close() })
+		defer timeout.Stop()
+	}
+	_, err = io.ReadFull(c.Conn, b[:])
+	return b, err
+}
+
+// Encrypted reports whether the client uses TLS. It does not wait: known is false until the client has completed the
+// handshake, or has been accepted without one.
+func (c *Conn) Encrypted() (encrypted, known bool) {
+	encrypted = c.tls.Load() != nil
+	return encrypted, encrypted || c.plaintext.Load()
+}
+
 func (c *Conn) shake() error {
 	nc := c.Conn
-	if c.l.identity.mode != Require {
-		var b [1]byte
-		if _, err := c.Conn.Read(b[:]); err != nil {
+	if c.mayOmitTLS() {
+		b, err := c.readFirst()
+		if err != nil {
 			return err
 		}
 		if b[0] != handshakeRecord {
 			c.first = b[:]
+			c.plaintext.Store(true)
+			c.pending.Spoke()
 			return nil
 		}
 		nc = &prefixed{Conn: c.Conn, first: b[:]}
@@ -265,14 +304,14 @@ func (c *Conn) Session() (api.Session, error) {
 }
 
 // certificate returns the client's certificate, which was verified; nil: the client has none. open says that the client
-// came without TLS, which this listener allows.
+// came without TLS, and needs no login.
 func (c *Conn) certificate() (cert *x509.Certificate, open bool, err error) {
 	if err := c.begin(); err != nil {
 		return nil, false, err
 	}
 	t := c.tls.Load()
 	if t == nil {
-		return nil, true, nil
+		return nil, c.anonymous(), nil
 	}
 	if certs := t.ConnectionState().PeerCertificates; len(certs) > 0 {
 		cert = certs[0]

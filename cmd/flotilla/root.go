@@ -94,6 +94,8 @@ func rootCommand(a *cli.App) *cobra.Command {
 	pf.StringVar(&a.PasswordFile, "password-file", "", "file whose first line is the password of --user")
 	pf.StringVar(&a.TokenFile, "token-file", "",
 		"file with a JSON Web Token (JWT) to authenticate with")
+	pf.BoolVar(&a.PlaintextLogin, "plaintext-login", false,
+		"without --tls-dir, send the password or token unencrypted")
 	pf.DurationVar(&a.Timeout, "timeout", 30*time.Second, "request timeout")
 	pf.StringVarP(&a.Output, "output", "o", cli.OutputText, "output format: text or json")
 	pf.StringVar(&a.Config, "config", "", "configuration file (.yaml, .toml or .json)")

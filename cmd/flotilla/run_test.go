@@ -442,10 +442,10 @@ func TestClientSettings(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "flotilla.yaml")
 	values := map[string]string{
 		"brokers": "a:1,b:2", "tls-dir": "tls", "user": "ada", "password-file": "secret", "token-file": "token",
-		"timeout": "7s",
+		"timeout": "7s", "plaintext-login": "true",
 	}
 	want := client.Settings{Brokers: []string{"a:1", "b:2"}, TLSDir: "tls", User: "ada", PasswordFile: "secret",
-		TokenFile: "token", Timeout: 7 * time.Second}
+		TokenFile: "token", Timeout: 7 * time.Second, PlaintextLogin: true}
 	read := func(from string) {
 		t.Helper()
 		got, err := client.ReadSettings()

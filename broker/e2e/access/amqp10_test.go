@@ -39,9 +39,16 @@ var amqp10Ways = ways{listener: "amqp", in: []path{
 	}},
 }}
 
+func (t *trial) openAMQP10() (*amqp.Conn, error) {
+	login := amqp.SASLTypeExternal("")
+	if t.sendsPassword(t.certificate) {
+		login = amqp.SASLTypePlain(t.plain.user, t.plain.password)
+	}
+	return amqp.NewConn(t.ctx, t.dial("amqp", t.certificate), &amqp.ConnOptions{SASLType: login, ContainerID: t.own})
+}
+
 func (t *trial) session() *amqp.Session {
-	conn, err := amqp.NewConn(t.ctx, t.dial("amqp", t.certificate),
-		&amqp.ConnOptions{SASLType: amqp.SASLTypeExternal(""), ContainerID: t.own})
+	conn, err := t.openAMQP10()
 	must(t.T, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	s, err := conn.NewSession(t.ctx, nil)
@@ -84,6 +91,19 @@ func (f *framer) send(payload []byte, d codec.Descriptor, fields ...any) {
 	must(f.t.T, errorOf(f.conn.Write(append(codec.AppendFrame(nil, 0, len(payload), d, fields...), payload...))))
 }
 
+func (f *framer) exchange(header string) {
+	must(f.t.T, errorOf(io.WriteString(f.conn, header)))
+	must(f.t.T, errorOf(io.ReadFull(f.conn, make([]byte, len(header)))))
+}
+
+func (f *framer) logIn() {
+	f.exchange(codec.SASLHeader)
+	f.send(nil, codec.SASLInit, codec.Symbol("PLAIN"), []byte("\x00"+f.t.plain.user+"\x00"+f.t.plain.password))
+	for range 2 { // the mechanisms and the outcome
+		must(f.t.T, errorOf(codec.ReadFrame(f.conn, 1<<16, func(int) error { return nil })))
+	}
+}
+
 // deliver sends a value, and returns the first field of its outcome.
 func (f *framer) deliver(handle uint32, value any, state codec.Value) codec.Value {
 	f.send(codec.AMQPValue.Append(nil, value), codec.Transfer, handle, f.deliveries, []byte{1}, uint32(0), false, false,
@@ -117,8 +137,10 @@ func (f *framer) outcome(state codec.Value) codec.Value {
 func amqp10Transaction(t *trial) func() {
 	const coordinator, sender, zero, plenty = uint32(0), uint32(1), uint32(0), uint32(1 << 20)
 	f := &framer{t: t, conn: t.dial("amqp", t.certificate)}
-	must(t.T, errorOf(io.WriteString(f.conn, codec.AMQPHeader)))
-	must(t.T, errorOf(io.ReadFull(f.conn, make([]byte, len(codec.AMQPHeader)))))
+	if t.sendsPassword(t.certificate) {
+		f.logIn()
+	}
+	f.exchange(codec.AMQPHeader)
 	f.send(nil, codec.Open, t.own)
 	f.send(nil, codec.Begin, nil, zero, plenty, plenty)
 	f.send(nil, codec.Attach, "c", coordinator, false, nil, nil, nil, codec.Coordinator.With(), nil, nil, zero)

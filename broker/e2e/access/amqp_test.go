@@ -174,8 +174,17 @@ type channel struct {
 	closed chan *amqp091.Error
 }
 
+func (t *trial) openAMQP(config *tls.Config) (*amqp091.Connection, error) {
+	var login amqp091.Authentication = &amqp091.ExternalAuth{}
+	if t.sendsPassword(config) {
+		login = &amqp091.PlainAuth{Username: t.plain.user, Password: t.plain.password}
+	}
+	return amqp091.Open(t.dial("amqp", config),
+		amqp091.Config{Vhost: "/", Locale: "en_US", SASL: []amqp091.Authentication{login}})
+}
+
 func (t *trial) dialAMQP(config *tls.Config) *channel {
-	conn, err := amqp091.DialTLS_ExternalAuth("amqps://"+t.broker.Addr("amqp"), config)
+	conn, err := t.openAMQP(config)
 	must(t.T, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	ch, err := conn.Channel()

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
@@ -126,8 +127,15 @@ var grpcWays = ways{listener: "grpc", in: []path{
 }}
 
 func (t *trial) dialGRPC(listener string, config *tls.Config) *grpc.ClientConn {
-	conn, err := grpc.NewClient("passthrough:///"+t.broker.Addr(listener),
-		grpc.WithTransportCredentials(credentials.NewTLS(config)))
+	transport := insecure.NewCredentials()
+	if config != nil {
+		transport = credentials.NewTLS(config)
+	}
+	options := []grpc.DialOption{grpc.WithTransportCredentials(transport)}
+	if t.sendsPassword(config) {
+		options = append(options, grpc.WithPerRPCCredentials(t.plain))
+	}
+	conn, err := grpc.NewClient("passthrough:///"+t.broker.Addr(listener), options...)
 	must(t.T, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	return conn

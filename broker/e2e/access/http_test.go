@@ -96,16 +96,21 @@ var consoleWays = ways{listener: "console", in: []path{
 
 // httpClient sends the user's requests to one listener.
 type httpClient struct {
-	t      *trial
-	site   string
-	header http.Header
-	client http.Client
+	t        *trial
+	listener string
+	site     string
+	header   http.Header
+	client   http.Client
 }
 
 func (t *trial) https(listener string) *httpClient {
 	transport := &http.Transport{TLSClientConfig: t.certificate}
 	t.Cleanup(transport.CloseIdleConnections)
-	return &httpClient{t, "https://" + t.broker.Addr(listener), http.Header{}, http.Client{Transport: transport,
+	scheme := "https://"
+	if t.certificate == nil {
+		scheme = "http://"
+	}
+	return &httpClient{t, listener, scheme + t.broker.Addr(listener), http.Header{}, http.Client{Transport: transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}
 }
 
@@ -113,7 +118,10 @@ func (t *trial) https(listener string) *httpClient {
 func (c *httpClient) open(method, target, body string) (io.Reader, error) {
 	req, err := http.NewRequestWithContext(c.t.ctx, method, c.site+target, strings.NewReader(body))
 	must(c.t.T, err)
-	req.Header = c.header
+	req.Header = c.header.Clone()
+	if c.t.sendsPassword(c.t.certificate) {
+		c.authorize(req, body)
+	}
 	resp, err := c.client.Do(req)
 	must(c.t.T, err)
 	c.t.Cleanup(func() { _ = resp.Body.Close() })

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
@@ -59,6 +60,9 @@ var kafkaWays = ways{listener: "kafka", in: []path{
 }}
 
 func (t *trial) kafka(config *tls.Config, options ...kgo.Opt) *kgo.Client {
+	if t.sendsPassword(config) {
+		options = append(options, kgo.SASL(plain.Auth{User: t.plain.user, Pass: t.plain.password}.AsMechanism()))
+	}
 	k, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(t.broker.Addr("kafka")), kgo.DialTLSConfig(config),
 		kgo.ProducerLinger(0), kgo.FetchMaxWait(200 * time.Millisecond), kgo.MetadataMinAge(100 * time.Millisecond),
 		kgo.KeepRetryableFetchErrors()}, options...)...)

@@ -104,6 +104,9 @@ func (t *trial) dialMQTT(config *tls.Config, login packet.Login) *device {
 	conn := t.dial("mqtt", config)
 	d := &device{t, conn, bufio.NewReader(conn)}
 	login.Version = packet.V5
+	if t.sendsPassword(config) {
+		login.HasUser, login.User, login.HasPassword, login.Password = true, t.plain.user, true, t.plain.password
+	}
 	d.send(packet.Packet{Type: packet.Connect, Login: &login,
 		Properties: packet.Properties{{ID: packet.SessionExpiry, Number: hour}}})
 	t.note(errorOf(d.read()))

@@ -61,7 +61,8 @@ func (t *trial) dialOpenWire() *openwireClient {
 	name := fmt.Sprintf("ID:%s-%d:1", t.own, t.moves)
 	c := &openwireClient{t: t, conn: t.dial("openwire", t.certificate), name: name}
 	c.write(&codec.WireFormatInfo{Version: codec.MaxVersion, Options: codec.AppendMap(nil, nil, false)})
-	c.call(&codec.ConnectionInfo{ID: codec.ID{Type: codec.ConnectionID, Connection: name}, ClientID: name})
+	c.call(&codec.ConnectionInfo{ID: codec.ID{Type: codec.ConnectionID, Connection: name}, ClientID: name,
+		User: t.plain.user, Password: t.plain.password})
 	return c
 }
 

@@ -92,6 +92,7 @@ func TestEveryPathIsGuarded(t *testing.T) {
 	})
 }
 
+// try runs a path with each kind of destination, and with the first kind also without TLS.
 func (b *securedBroker) try(t *testing.T, group string, p path, operation api.Operation) {
 	for kind, noun := range nouns {
 		if p.kinds&kind == 0 {
@@ -101,6 +102,13 @@ func (b *securedBroker) try(t *testing.T, group string, p path, operation api.Op
 			t.Run(fmt.Sprintf("%s/%s/%s/%s", group, p.name, noun, state), func(t *testing.T) {
 				t.Parallel()
 				run(b.newTrial(t, p, kind, operation))
+			})
+			if firstKind := p.kinds & -p.kinds; kind != firstKind {
+				continue
+			}
+			t.Run(fmt.Sprintf("%s/%s/%s/%s without TLS", group, p.name, noun, state), func(t *testing.T) {
+				t.Parallel()
+				run(b.newTrial(t, p, kind, operation).withoutTLS())
 			})
 		}
 	}

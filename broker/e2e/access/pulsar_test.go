@@ -71,7 +71,11 @@ type pulsarClient struct {
 
 func (t *trial) dialPulsar() *pulsarClient {
 	c := &pulsarClient{t: t, conn: t.dial("pulsar", t.certificate)}
-	c.ask(&wire.Connect{ClientVersion: "Pulsar-Java-v4.0.0", ProtocolVersion: 21, AuthMethod: "tls"})
+	login := &wire.Connect{ClientVersion: "Pulsar-Java-v4.0.0", ProtocolVersion: 21, AuthMethod: "tls"}
+	if t.sendsPassword(t.certificate) {
+		login.AuthMethod, login.AuthData = "basic", []byte(t.plain.user+":"+t.plain.password)
+	}
+	c.ask(login)
 	return c
 }
 

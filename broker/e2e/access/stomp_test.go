@@ -62,10 +62,19 @@ type stompClient struct {
 	messages []string // those that arrived before a receipt
 }
 
-func (t *trial) dialSTOMP(config *tls.Config) *stompClient {
+func (t *trial) openSTOMP(config *tls.Config) (*stompClient, error) {
 	conn := t.dial("stomp", config)
 	c := &stompClient{t: t, conn: conn, in: bufio.NewReader(conn)}
-	must(t.T, c.ask("CONNECT|accept-version:1.2|"))
+	frame := "CONNECT|accept-version:1.2|"
+	if t.sendsPassword(config) {
+		frame += "login:" + t.plain.user + "|passcode:" + t.plain.password + "|"
+	}
+	return c, c.ask(frame)
+}
+
+func (t *trial) dialSTOMP(config *tls.Config) *stompClient {
+	c, err := t.openSTOMP(config)
+	must(t.T, err)
 	return c
 }
 

@@ -28,7 +28,7 @@ import (
 // patience limits a trial.
 const patience = brokertest.Patience
 
-// securedBroker has all listeners. Its clients log in with certificates.
+// securedBroker has all listeners. Its clients log in with certificates, or without TLS with passwords.
 type securedBroker struct {
 	*broker.Broker
 	authority *secure.Authority
@@ -53,6 +53,7 @@ func startSecured(t *testing.T, tune ...func(*broker.Config)) *securedBroker {
 	must(t, ca.IssueBroker(own, "1", nil, time.Hour))
 	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
 		for _, p := range frontend.All {
+			cfg.PlaintextListeners = append(cfg.PlaintextListeners, broker.PlaintextListener{Name: p.Name})
 			if p.Name != "grpc" {
 				must(t, cfg.SetOption(p.AddrOption(), "127.0.0.1:0"))
 			}
@@ -81,8 +82,9 @@ type trial struct {
 	path   path
 	destination
 
-	own         string // the user's name. The user has all permissions on it, and on names that add "-" and more.
-	certificate *tls.Config
+	own         string      // the user's name. The user has all permissions on it, and on names that add "-" and more.
+	certificate *tls.Config // nil: the user connects without TLS
+	plain       plainLogin
 	// These connect at their first use.
 	amqp, rootAMQP func() *channel
 	stomp          func() *stompClient
@@ -223,8 +225,13 @@ func await[V any](t *trial, c <-chan V) (v V) {
 	return v
 }
 
+// dial uses TLS unless config is nil.
 func (t *trial) dial(listener string, config *tls.Config) net.Conn {
-	conn, err := tls.Dial("tcp", t.broker.Addr(listener), config)
+	dial := net.Dial
+	if config != nil {
+		dial = (&tls.Dialer{Config: config}).Dial
+	}
+	conn, err := dial("tcp", t.broker.Addr(listener))
 	must(t.T, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	must(t.T, conn.SetDeadline(time.Now().Add(patience)))

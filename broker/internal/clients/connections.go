@@ -48,6 +48,9 @@ type Connection struct {
 	Shared bool
 	// BytesIn is what the broker has received, and BytesOut what it has sent, without the overhead of TLS.
 	BytesIn, BytesOut rate.Reading
+	// Encryption is "tls" or "none". It is empty if that is unknown: the client has not completed a handshake or sent
+	// anything else, or a broker of an older release has reported or forwarded the entry.
+	Encryption string
 }
 
 // Order is how a list of connections is sorted. Closed connections come last in each.

@@ -134,6 +134,7 @@ type Connection struct {
 	Protocol       string
 	Listener, Addr string
 	WebSocket      bool
+	Encryption     Encryption
 	// User is the zero value or api.Anonymous for an unauthenticated client.
 	User               api.Principal
 	ClientID, Software string
@@ -148,7 +149,7 @@ type Connection struct {
 func (c *Conn) describe(r *requester, shared bool) Connection {
 	about := &c.client
 	d := Connection{Number: about.number, Listener: about.listener, Addr: about.addr, Since: about.since,
-		WebSocket: about.webSocket.Load(), Shared: shared,
+		WebSocket: about.webSocket.Load(), Encryption: EncryptionOf(c), Shared: shared,
 		In: about.traffic.ReadKind(rate.PublishedBytes), Out: about.traffic.ReadKind(rate.DeliveredBytes)}
 	if r != nil {
 		d.User, d.ClientID, d.Software = r.user, Label(r.clientID), r.software

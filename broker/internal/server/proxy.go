@@ -53,7 +53,7 @@ func (l *proxyListener) run() {
 	pending := make(chan struct{}, proxyPendingMax)
 	for l.ctx.Err() == nil {
 		nc, err := l.Listener.Accept()
-		if err != nil || !within(nc.RemoteAddr().String(), l.server.Proxies) {
+		if err != nil || !Within(nc.RemoteAddr().String(), l.server.Proxies) {
 			l.deliver(nc, err)
 			continue
 		}
@@ -67,15 +67,12 @@ func (l *proxyListener) run() {
 
 // FromProxy reports whether a plaintext request has come from one of Config.Proxies, or from one of httpProxies.
 func FromProxy(r *http.Request, httpProxies []netip.Prefix) bool {
-	if c, ok := ConnOf(r).(*Conn); ok {
-		if _, ok := c.Conn.(*proxiedConn); ok {
-			return true
-		}
-	}
-	return within(r.RemoteAddr, httpProxies)
+	_, proxied := layerOf[*proxiedConn](ConnOf(r))
+	return proxied || Within(r.RemoteAddr, httpProxies)
 }
 
-func within(hostPort string, networks []netip.Prefix) bool {
+// Within reports whether an address is in one of the networks.
+func Within(hostPort string, networks []netip.Prefix) bool {
 	addr, err := netip.ParseAddrPort(hostPort)
 	return err == nil && slices.ContainsFunc(networks, func(p netip.Prefix) bool {
 		return p.Contains(addr.Addr().Unmap().WithZone(""))

@@ -31,7 +31,8 @@ type recentClients struct {
 // recentKey makes one client of connections that differ only in their ports.
 type recentKey struct {
 	requester
-	host string
+	host       string
+	encryption Encryption
 }
 
 type recentClient struct {
@@ -52,7 +53,8 @@ func (r *recentClients) add(d Connection, now time.Time) {
 	if d.Shared { // the bytes cannot be attributed to this user
 		d.In, d.Out = rate.Reading{}, rate.Reading{}
 	}
-	key, tenant := recentKey{requester{d.User, d.ClientID, d.Software}, HostOf(d.Addr)}, tenancy.Of(d.User.Name)
+	key := recentKey{requester{d.User, d.ClientID, d.Software}, HostOf(d.Addr), d.Encryption}
+	tenant := tenancy.Of(d.User.Name)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.sweep(now)

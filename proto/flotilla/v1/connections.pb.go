@@ -213,9 +213,12 @@ type ClientConnection struct {
 	// 0 while the connection is open. Clients of gRPC and HTTP stay listed for five minutes after they have gone.
 	ClosedMs int64 `protobuf:"varint,11,opt,name=closed_ms,json=closedMs,proto3" json:"closed_ms,omitempty"`
 	// Whether several users have sent requests on the connection. It is listed once for each.
-	Shared        bool          `protobuf:"varint,12,opt,name=shared,proto3" json:"shared,omitempty"`
-	BytesIn       *TrafficCount `protobuf:"bytes,13,opt,name=bytes_in,json=bytesIn,proto3" json:"bytes_in,omitempty"`
-	BytesOut      *TrafficCount `protobuf:"bytes,14,opt,name=bytes_out,json=bytesOut,proto3" json:"bytes_out,omitempty"`
+	Shared   bool          `protobuf:"varint,12,opt,name=shared,proto3" json:"shared,omitempty"`
+	BytesIn  *TrafficCount `protobuf:"bytes,13,opt,name=bytes_in,json=bytesIn,proto3" json:"bytes_in,omitempty"`
+	BytesOut *TrafficCount `protobuf:"bytes,14,opt,name=bytes_out,json=bytesOut,proto3" json:"bytes_out,omitempty"`
+	// "tls" or "none". It is empty if that is unknown: the client has not completed a handshake or sent
+	// anything else, or a broker of an older release has reported or forwarded the entry.
+	Encryption    string `protobuf:"bytes,15,opt,name=encryption,proto3" json:"encryption,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -346,6 +349,13 @@ func (x *ClientConnection) GetBytesOut() *TrafficCount {
 		return x.BytesOut
 	}
 	return nil
+}
+
+func (x *ClientConnection) GetEncryption() string {
+	if x != nil {
+		return x.Encryption
+	}
+	return ""
 }
 
 // TrafficCount is a total, and its rate over the last five to ten seconds.
@@ -702,7 +712,7 @@ const file_flotilla_v1_connections_proto_rawDesc = "" +
 	"\x0fmissing_brokers\x18\x04 \x03(\x05R\x0emissingBrokers\x1a<\n" +
 	"\x0eProtocolsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xb5\x03\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xd5\x03\n" +
 	"\x10ClientConnection\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06broker\x18\x02 \x01(\x05R\x06broker\x12\x1a\n" +
@@ -718,7 +728,10 @@ const file_flotilla_v1_connections_proto_rawDesc = "" +
 	"\tclosed_ms\x18\v \x01(\x03R\bclosedMs\x12\x16\n" +
 	"\x06shared\x18\f \x01(\bR\x06shared\x124\n" +
 	"\bbytes_in\x18\r \x01(\v2\x19.flotilla.v1.TrafficCountR\abytesIn\x126\n" +
-	"\tbytes_out\x18\x0e \x01(\v2\x19.flotilla.v1.TrafficCountR\bbytesOut\"C\n" +
+	"\tbytes_out\x18\x0e \x01(\v2\x19.flotilla.v1.TrafficCountR\bbytesOut\x12\x1e\n" +
+	"\n" +
+	"encryption\x18\x0f \x01(\tR\n" +
+	"encryption\"C\n" +
 	"\fTrafficCount\x12\x14\n" +
 	"\x05total\x18\x01 \x01(\x03R\x05total\x12\x1d\n" +
 	"\n" +

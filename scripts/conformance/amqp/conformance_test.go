@@ -52,3 +52,7 @@ func TestPerfTest(t *testing.T) {
 		})
 	}
 }
+
+func TestPikaWithoutTLS(t *testing.T) {
+	clienttest.LogsInWithoutTLS(t, built("flotilla"), "amqp", built("amqp-python/bin/python"), "pika_login.py")
+}

@@ -38,6 +38,7 @@ func chromium(t *testing.T) context.Context {
 		chromedp.NoDefaultBrowserCheck, flag("disable-gpu"), flag("disable-quic"), flag("disable-background-networking"),
 		flag("disable-component-update"), flag("disable-sync"), flag("hide-scrollbars"), flag("disable-dev-shm-usage"),
 		flag("ignore-certificate-errors"), // the tests issue the certificates of their brokers
+		chromedp.Flag("host-resolver-rules", "MAP "+remoteHost+" 127.0.0.1"), flag("no-proxy-server"),
 	}
 	if os.Geteuid() == 0 {
 		opts = append(opts, chromedp.NoSandbox)

@@ -66,7 +66,7 @@ func TestSecured(t *testing.T) {
 		{"backup", (*site).backup}, {"mirror", (*site).mirror}, {"messages", (*site).testMessages},
 		{"disconnect", (*site).disconnect}, {"redrive", (*site).redrive},
 		{"keyboard", (*site).keyboard}, {"refresh", (*site).refresh}, {"read-only", (*site).readOnly},
-		{"pages", (*site).everyPage},
+		{"plaintext", (*site).plaintext}, {"pages", (*site).everyPage},
 	} {
 		t.Run(task.name, func(t *testing.T) {
 			s.t, p.t = t, t
@@ -99,7 +99,7 @@ func startSite(t *testing.T, browser context.Context) *site {
 		flags[i] = []string{"--tls-dir", issue("broker", fmt.Sprint(i+1), "127.0.0.1"), "--console=full"}
 	}
 	s.adminDir, s.auditLog = issue("client", "admin"), dir+"/audit.log"
-	flags[0] = append(flags[0], "--audit-log", s.auditLog)
+	flags[0] = append(flags[0], "--audit-log", s.auditLog, "--plaintext-listeners=console")
 	flags[readOnlyBroker][2] = "--console=read-only"
 
 	var err error

@@ -29,3 +29,12 @@ func TestMosquittoClients(t *testing.T) {
 	need(t, "mosquitto_sub")
 	underKills(t, "mosquitto_app.py")
 }
+
+func TestPahoWithoutTLS(t *testing.T) {
+	for _, variant := range [][2]string{{"MQTTv311", "tcp"}, {"MQTTv5", "tcp"}, {"MQTTv5", "websockets"}} {
+		t.Run(variant[0]+" over "+variant[1], func(t *testing.T) {
+			clienttest.LogsInWithoutTLS(t, clienttest.Built("flotilla"), "mqtt", clienttest.Built("mqtt-python/bin/python"),
+				"paho_login.py", variant[0], variant[1])
+		})
+	}
+}

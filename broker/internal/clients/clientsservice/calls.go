@@ -74,6 +74,7 @@ func connectionFields(f *calls.Fields, c *clients.Connection) {
 	calls.Bool(f, &c.Shared)
 	calls.Part(f, &c.BytesIn, readingFields)
 	calls.Part(f, &c.BytesOut, readingFields)
+	calls.String(f, &c.Encryption)
 }
 
 func producerFields(f *calls.Fields, p *clients.Producer) {

@@ -165,7 +165,7 @@ func visible(scope clients.Scope, d *server.Connection) bool {
 func describe(broker api.BrokerID, scope clients.Scope, d *server.Connection) clients.Connection {
 	c := clients.Connection{ID: formatID(broker, d.Number), Broker: broker, Protocol: d.Protocol, Listener: d.Listener,
 		WebSocket: d.WebSocket, User: loginName(d.User), ClientID: d.ClientID, Software: d.Software, Address: d.Addr,
-		SinceMs: d.Since.UnixMilli(), Shared: d.Shared, BytesIn: d.In, BytesOut: d.Out}
+		SinceMs: d.Since.UnixMilli(), Shared: d.Shared, BytesIn: d.In, BytesOut: d.Out, Encryption: string(d.Encryption)}
 	if !d.Closed.IsZero() {
 		c.ClosedMs = d.Closed.UnixMilli()
 	}

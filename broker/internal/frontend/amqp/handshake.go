@@ -30,7 +30,7 @@ type peer struct {
 	info                      server.ClientInfo
 	properties                []byte // encoded, which takes less memory
 	user, mechanism, vhost    string
-	encrypted                 bool
+	authenticated             bool
 	wantsBlocked, wantsCancel bool
 	frameMax                  int
 	channelMax                uint16
@@ -166,7 +166,7 @@ func (c *conn) describe() mq.ConnectionInfo {
 	properties, _, _ := mq.ParseTable(c.properties) // start has checked them
 	return mq.ConnectionInfo{
 		User: c.user, Protocol: "AMQP 0-9-1", Mechanism: c.mechanism, Peer: c.info.Addr, Local: c.nc.LocalAddr().String(),
-		TLS: c.encrypted, Blocked: c.Blocked(), Channels: int(c.channelCount.Load()), Heartbeat: c.heartbeat,
+		TLS: server.OverTLS(c.nc.Conn), Blocked: c.Blocked(), Channels: int(c.channelCount.Load()), Heartbeat: c.heartbeat,
 		Since: c.info.Since, ClientProperties: properties, Traffic: c.traffic.Read(),
 	}
 }

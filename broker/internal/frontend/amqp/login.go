@@ -42,7 +42,7 @@ func (c *conn) logIn(session api.Session, response []byte) (err error) {
 		server.ReportNoLogin(c.nc.Conn, "the client has chosen a SASL mechanism that was not offered")
 		return refused
 	}
-	c.user, c.encrypted = tenancy.LoginName(session.Principal.Name), session.Principal != api.Anonymous
+	c.user, c.authenticated = tenancy.LoginName(session.Principal.Name), session.Principal != api.Anonymous
 	if c.mechanism == "PLAIN" || c.mechanism == "AMQPLAIN" {
 		user, password, ok := credentials(c.mechanism, response)
 		if !ok {
@@ -72,7 +72,7 @@ func (c *conn) authenticate(secret string) (api.Session, error) {
 
 // mayImpersonate reports whether the client has proved to be a user who may send any user-id.
 func (c *conn) mayImpersonate() bool {
-	if !c.encrypted {
+	if !c.authenticated {
 		return false
 	}
 	me, err := invoke(c, mqadmin.OpIdentify, mqadmin.Users.Identify, c.user)

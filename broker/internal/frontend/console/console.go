@@ -168,7 +168,8 @@ func (c *Console) respond(w http.ResponseWriter, r *http.Request, notReady error
 		"default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; form-action 'self'; "+
 			"base-uri 'none'; frame-ancestors 'none'")
 	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("Referrer-Policy", "no-referrer")
+	// Without TLS, only the Origin header shows that a form is the console's own, and no-referrer would blank it.
+	h.Set("Referrer-Policy", "same-origin")
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
 	who, err := api.PrincipalFrom(r.Context())
 	if err != nil {

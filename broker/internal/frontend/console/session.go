@@ -7,22 +7,45 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
-// cookie is the name of the cookie. It has the broker's ID, as browsers send a cookie to all ports of a machine.
-func (c *Console) cookie() string { return fmt.Sprintf("flotilla-%d", c.opts.ID) }
-
-func (c *Console) token(r *http.Request) string {
-	cookie, err := r.Cookie(c.cookie())
-	if err != nil {
-		return ""
+// cookie is the name of the cookie. It has the broker's ID, as browsers send a cookie to all ports of a machine. A page
+// without TLS cannot replace a Secure cookie, so its cookie has another name.
+func (c *Console) cookie(secure bool) string {
+	if secure {
+		return fmt.Sprintf("flotilla-%d", c.opts.ID)
 	}
-	return cookie.Value
+	return fmt.Sprintf("flotilla-%d-plaintext", c.opts.ID)
 }
 
-func (c *Console) setToken(w http.ResponseWriter, token string, seconds int) {
-	http.SetCookie(w, &http.Cookie{Name: c.cookie(), Value: token, Path: "/", MaxAge: seconds, HttpOnly: true,
-		Secure: true, SameSite: http.SameSiteStrictMode})
+// tokens returns the values of a request's cookies. A connection with TLS ignores the cookie of a login without.
+func (c *Console) tokens(r *http.Request) (tokens []string) {
+	cookies := r.CookiesNamed(c.cookie(true))
+	if !server.OverTLS(server.ConnOf(r)) {
+		cookies = append(cookies, r.CookiesNamed(c.cookie(false))...)
+	}
+	for _, cookie := range cookies {
+		tokens = append(tokens, cookie.Value)
+	}
+	return tokens
+}
+
+// token returns the request's first token that has a session, or nothing.
+func (c *Console) token(r *http.Request) string {
+	for _, token := range c.tokens(r) {
+		if !c.sessions.over(token) {
+			return token
+		}
+	}
+	return ""
+}
+
+// setToken answers a form. The cookie is Secure if the browser uses TLS, even if a load balancer has ended that.
+func (c *Console) setToken(w http.ResponseWriter, r *http.Request, token string, seconds int) {
+	secure := server.OverTLS(server.ConnOf(r)) || strings.HasPrefix(r.Header.Get("Origin"), "https://")
+	http.SetCookie(w, &http.Cookie{Name: c.cookie(secure), Value: token, Path: "/", MaxAge: seconds, HttpOnly: true,
+		Secure: secure, SameSite: http.SameSiteStrictMode})
 }
 
 func (c *Console) askToLogIn(w http.ResponseWriter, r *http.Request) {
@@ -63,12 +86,14 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 		c.showLogin(w, r, http.StatusUnauthorized, form)
 		return
 	}
-	c.setToken(w, c.sessions.begin(who), int(sessionLasts.Seconds()))
+	c.setToken(w, r, c.sessions.begin(who), int(sessionLasts.Seconds()))
 	http.Redirect(w, r, form.Next, http.StatusSeeOther)
 }
 
 func (c *Console) logout(w http.ResponseWriter, r *http.Request) {
-	c.sessions.end(c.token(r))
-	c.setToken(w, "", -1)
+	for _, token := range c.tokens(r) {
+		c.sessions.end(token)
+	}
+	c.setToken(w, r, "", -1)
 	http.Redirect(w, r, "/login", http.StatusSeeOther)
 }

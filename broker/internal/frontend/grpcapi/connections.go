@@ -68,7 +68,7 @@ func toClientConnection(c *clients.Connection) *pb.ClientConnection {
 	return &pb.ClientConnection{Id: c.ID, Broker: int32(c.Broker), Protocol: c.Protocol, Listener: c.Listener,
 		Websocket: c.WebSocket, User: c.User, ClientId: c.ClientID, Software: c.Software, Address: c.Address,
 		SinceMs: c.SinceMs, ClosedMs: c.ClosedMs, Shared: c.Shared, BytesIn: toTrafficCount(c.BytesIn),
-		BytesOut: toTrafficCount(c.BytesOut)}
+		BytesOut: toTrafficCount(c.BytesOut), Encryption: c.Encryption}
 }
 
 func toTrafficCount(r rate.Reading) *pb.TrafficCount {

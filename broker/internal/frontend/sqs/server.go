@@ -211,7 +211,7 @@ func parseForm(r *http.Request, body []byte) (url.Values, error) {
 
 // newCall gives a caller the broker.
 func (s *Server) newCall(r *http.Request, who api.Caller, session api.Session, now time.Time) *call {
-	base := s.origin.of(r, who.Principal != api.Anonymous) + "/" + account + "/" // authentication needs TLS
+	base := s.origin.of(r, server.OverTLS(server.ConnOf(r))) + "/" + account + "/"
 	region := sigv4.Region(r)
 	return &call{
 		queues: s.front.Access(who), now: now, who: who.Principal, base: base,

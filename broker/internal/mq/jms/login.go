@@ -36,7 +36,7 @@ type identity struct {
 	unique         string // random
 	origin         string // marks messages to topics, for Subscription.NoLocal
 	protocol       string // for operators, if it differs from the name of the front end
-	encrypted      bool
+	authenticated  bool
 }
 
 // Transport returns what the transport has proved: the zero value if the client needs a password, and api.Anonymous if
@@ -56,8 +56,8 @@ func (c *Conn) LogIn(user, password string) error {
 	if c.socket.Principal() != (api.Principal{}) {
 		return Errorf(Invalid, "the client has logged in already")
 	}
-	c.user, c.encrypted = label(user), session.Principal != api.Anonymous
-	if c.encrypted && (password != "" || session.Principal == api.Principal{}) {
+	c.user, c.authenticated = label(user), session.Principal != api.Anonymous
+	if c.authenticated && (password != "" || session.Principal == api.Principal{}) {
 		if session, err = c.server.CheckSecret(c.ctx, c.socket.Host(), user, password); api.CodeOf(err).Retriable() {
 			return err
 		} else if err != nil {
@@ -67,7 +67,7 @@ func (c *Conn) LogIn(user, password string) error {
 	if err := server.AdmitTenant(c.nc.Conn, session.Principal); err != nil {
 		return err
 	}
-	if c.encrypted {
+	if c.authenticated {
 		c.user = tenancy.LoginName(session.Principal.Name)
 	}
 	c.socket.SetSession(session)
@@ -78,7 +78,7 @@ func (c *Conn) LogIn(user, password string) error {
 func (c *Conn) User() string { return c.user }
 
 // Authenticated reports whether the client has proved that it is User.
-func (c *Conn) Authenticated() bool { return c.encrypted }
+func (c *Conn) Authenticated() bool { return c.authenticated }
 
 // ReportForgedUser tells the audit log that a message was refused because it named another user as its sender.
 func (c *Conn) ReportForgedUser(claimed string) { c.server.ReportForgedUser(c.caller(), claimed) }
@@ -165,8 +165,8 @@ func (c *Conn) register(h Hello, info server.ClientInfo) error {
 
 func (c *Conn) describe(protocol string, info server.ClientInfo) mq.ConnectionInfo {
 	return mq.ConnectionInfo{
-		User: c.user, Protocol: protocol, Peer: info.Addr, Local: c.nc.LocalAddr().String(), TLS: c.encrypted,
-		Blocked: c.socket.Blocked(), Since: info.Since,
+		User: c.user, Protocol: protocol, Peer: info.Addr, Local: c.nc.LocalAddr().String(),
+		TLS: server.OverTLS(c.nc.Conn), Blocked: c.socket.Blocked(), Since: info.Since,
 		ClientProperties: mq.Table{"connection_name": info.ID, "product": info.Software, "version": info.Version},
 	}
 }

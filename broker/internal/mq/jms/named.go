@@ -147,7 +147,7 @@ func (c *Conn) prepareNamed(read *mq.Permission, s Subscription) (none mq.Queue,
 	if c.scope != c.clientID && !s.Global && definition.Arguments["x-expires"] == nil {
 		definition.Arguments["x-expires"] = anonymousExpiry.Milliseconds()
 	}
-	if c.encrypted {
+	if c.authenticated {
 		definition.Arguments[userArgument] = c.user
 	}
 	status, err := c.declare(read, definition)
@@ -170,7 +170,7 @@ func (c *Conn) checkJoin(s Subscription, q *mq.Queue) error {
 
 // checkCreator refuses another user's subscription, unless the client has the permission to delete on its topic.
 func (c *Conn) checkCreator(s Subscription, q *mq.Queue) error {
-	if creator, ok := q.Arguments[userArgument]; !ok || c.encrypted && creator == c.user {
+	if creator, ok := q.Arguments[userArgument]; !ok || c.authenticated && creator == c.user {
 		return nil
 	}
 	err := c.require(onTopic(api.OpDelete, s.describedBy(q.Arguments).Destination.Name))

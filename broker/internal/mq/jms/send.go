@@ -125,7 +125,7 @@ func (c *Conn) admit(m *Message) (*mq.Message, error) {
 	if m.ID == "" {
 		s.MessageID = c.newID()
 	}
-	if s.UserID != "" && c.encrypted { // consumers trust it
+	if s.UserID != "" && c.authenticated { // consumers trust it
 		s.UserID = c.user
 	}
 	s.JMS.Origin = c.unique

@@ -217,7 +217,7 @@ func (p *Port) Usage() (served, waiting int) {
 	return p.slots.Len(), p.waiting.count
 }
 
-// Spoke records that the client has begun its TLS handshake.
+// Spoke records that the client has begun its TLS handshake, or its protocol where TLS is optional.
 func (s *Slot) Spoke() { s.spoke.Store(true) }
 
 // Leave gives up the slot, when the client has authenticated or the connection is closed. It may be called repeatedly.

@@ -123,6 +123,8 @@ func TestNewProtocolGetsThePlatform(t *testing.T) {
 	b := start(t, func(c *broker.Config) {
 		c.TLSDir, c.BootstrapPassword, c.AuditLog = dir+"/1", "a long password", dir+"/audit.log"
 		c.Traces, c.TracesRatio, c.TrustedProxies = url, 1, loopback
+		c.PlaintextListeners = []broker.PlaintextListener{ // the load balancer's own address admits none of its clients
+			{Name: "line", From: loopback[0]}, {Name: "line", From: netip.MustParsePrefix("192.0.2.9/32")}}
 		must(t, c.SetOption("line-max-bytes", "2000"))
 	})
 	addr := b.Addr("line")
@@ -131,6 +133,9 @@ func TestNewProtocolGetsThePlatform(t *testing.T) {
 	}
 	refused := func(code api.Code) string { return "ERR " + code.String() }
 	expect(t, dialAs(t, addr, "192.0.2.1"), "PUT orders without TLS", "")
+	plain := dialAs(t, addr, "192.0.2.9")
+	expect(t, plain, "PUT orders a", refused(api.CodeAuthenticationFailed))
+	expect(t, plain, "LOGIN admin a long password", "OK")
 
 	admin := tls.Client(dialAs(t, addr, "192.0.2.1"), &tls.Config{RootCAs: certified.RootCAs, ServerName: "127.0.0.1"})
 	expect(t, admin, "LOGIN admin wrong", refused(api.CodeAuthenticationFailed))

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"net/netip"
 	"os"
 	"strings"
 	"sync"
@@ -55,6 +54,7 @@ func newLogger(a *cli.App, o logOptions) (hclog.Logger, *logTail, error) {
 type brokerOptions struct {
 	protocols       *pflag.FlagSet
 	proxies         []string
+	plaintext       []string
 	kafkaListeners  []string
 	cfg             broker.Config
 	id              int32
@@ -170,6 +170,7 @@ func (o *brokerOptions) Register(fs *pflag.FlagSet) {
 		"file with the keys that encrypt stored secrets (see 'flotilla secrets-key'); empty: they are stored in clear")
 	fs.Var(&c.TLSMode, "tls-mode",
 		"TLS mode: require, or allow and prefer for enabling TLS on a running cluster")
+	registerPlaintext(fs, &o.plaintext)
 	fs.StringSliceVar(&o.superUsers, "super-users", []string{"admin"},
 		"users who bypass ACL checks (see 'flotilla acl')")
 	fs.StringVar(&o.bootstrapAdmin, "bootstrap-admin", "",
@@ -287,15 +288,13 @@ func (o *brokerOptions) setListeners(cfg *broker.Config) (err error) {
 		cfg.KafkaListeners = append(cfg.KafkaListeners, l)
 	}
 	for _, s := range o.proxies {
-		network, err := netip.ParsePrefix(s)
-		if addr, notAddr := netip.ParseAddr(s); notAddr == nil {
-			network, err = addr.Prefix(addr.BitLen())
-		}
+		network, err := parseNetwork(s)
 		if err != nil {
-			return fmt.Errorf("--trusted-proxies: %q is neither an IP address nor a CIDR network", s)
+			return fmt.Errorf("--trusted-proxies: %w", err)
 		}
 		cfg.TrustedProxies = append(cfg.TrustedProxies, network)
 	}
+	cfg.PlaintextListeners, err = parsePlaintext(o.plaintext)
 	o.protocols.VisitAll(func(f *pflag.Flag) { err = errors.Join(err, cfg.SetOption(f.Name, f.Value.String())) })
 	return err
 }

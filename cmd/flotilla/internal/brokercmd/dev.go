@@ -38,6 +38,7 @@ type devOptions struct {
 	iceberg  broker.IcebergConfig
 
 	disksEncrypted bool
+	plaintext      []string
 }
 
 const devLong = `Run a three-broker development cluster in one process.
@@ -58,7 +59,7 @@ Open the console on any broker. For clients on other hosts, set --listen-host an
 
 With --secure, all connections use TLS and clients must authenticate. DIR/clients contains a client
 certificate and ready-made configuration: flotilla.yaml, java.properties for the Kafka tools, and
-kcat.conf.
+kcat.conf. At --plaintext-listeners, the users of 'flotilla user set' can also log in without TLS.
 
 Logs go to standard error.`
 
@@ -79,6 +80,7 @@ func DevCommand(a *cli.App) *cobra.Command {
 	fs.StringVar(&o.dir, "dir", "flotilla-dev", "directory for the data of all three brokers")
 	fs.IntVar(&o.portBase, "port-base", broker.DefaultGRPCPort, "first port; 0: choose free ports at each start")
 	fs.BoolVar(&o.secure, "secure", false, "enable TLS and write client configuration to DIR/clients")
+	registerPlaintext(fs, &o.plaintext)
 	fs.BoolVar(&o.disksEncrypted, "sqs-disks-encrypted", false,
 		"report to SQS clients that DIR is on an encrypted disk; does not encrypt anything")
 	fs.BoolVar(&o.pprof, "pprof", false, "serve /debug/pprof on the metrics listener")
@@ -144,6 +146,13 @@ func devConfigs(a *cli.App, o devOptions) ([]broker.Config, error) {
 	if err := o.iceberg.Validate(); err != nil {
 		return nil, cli.WithCode(cli.ExitUsage, err)
 	}
+	plaintext, err := parsePlaintext(o.plaintext)
+	if err != nil {
+		return nil, cli.WithCode(cli.ExitUsage, err)
+	}
+	if len(plaintext) > 0 && !o.secure {
+		return nil, cli.UsageErrorf("--plaintext-listeners needs --secure: without it, no password is checked")
+	}
 	logger, tail, err := newLogger(a, o.log)
 	if err != nil {
 		return nil, err
@@ -169,6 +178,7 @@ func devConfigs(a *cli.App, o devOptions) ([]broker.Config, error) {
 		cfg.BackupSchedule, cfg.RestoreFrom, cfg.Iceberg = o.backups, o.restore, o.iceberg
 		cfg.SQSDisksEncrypted, cfg.Profiles = o.disksEncrypted, o.pprof
 		cfg.AuditLog = defaultAuditLog
+		cfg.PlaintextListeners = plaintext
 		cfg.Traces, cfg.TracesRatio = o.traces, 1
 		cfg.FitMemory(int64(o.memory.bytes) / DevBrokers)
 		cfg.MeasureMemory = o.memory.meter(DevBrokers)

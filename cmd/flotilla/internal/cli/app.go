@@ -20,6 +20,8 @@ type App struct {
 	Brokers []string
 	TLSDir  string
 	User    string
+	// PlaintextLogin allows a password or token without TLSDir.
+	PlaintextLogin bool
 	// PasswordFile holds the password of user.
 	PasswordFile string
 	TokenFile    string

@@ -10,7 +10,7 @@ import (
 // Settings are the options that the Go client has as well.
 func (a *App) Settings() client.Settings {
 	return client.Settings{Brokers: a.Brokers, TLSDir: a.TLSDir, User: a.User, PasswordFile: a.PasswordFile,
-		TokenFile: a.TokenFile, Timeout: a.Timeout}
+		TokenFile: a.TokenFile, Timeout: a.Timeout, PlaintextLogin: a.PlaintextLogin}
 }
 
 // WithClient connects to --brokers for the duration of f.

@@ -22,9 +22,9 @@ func (a *App) checkLogin() error {
 	case a.TLSDir != "":
 		_, err := client.LoadTLS(a.TLSDir)
 		return WrapOption("--tls-dir", err)
-	case a.User != "" || a.TokenFile != "":
+	case (a.User != "" || a.TokenFile != "") && !a.PlaintextLogin:
 		return UsageErrorf("a password or token is sent only over TLS: pass --tls-dir with a directory that has the " +
-			"cluster's ca.crt")
+			"cluster's ca.crt, or --plaintext-login to send it unencrypted")
 	}
 	return nil
 }

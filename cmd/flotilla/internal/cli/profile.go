@@ -125,6 +125,9 @@ func (a *App) applyProfile(cmd *cobra.Command) error {
 	if !given("tls-dir") {
 		a.TLSDir = p.TLSDir
 	}
+	if !given("plaintext-login") {
+		a.PlaintextLogin = p.PlaintextLogin
+	}
 	otherLogin := given("user") && a.User != p.User || given("token-file")
 	if !otherLogin {
 		a.User, a.PasswordFile, a.TokenFile = p.User, cmp.Or(a.PasswordFile, p.PasswordFile), p.TokenFile

@@ -40,6 +40,8 @@ type Profile struct {
 	User         string   `yaml:"user,omitempty" json:"user,omitempty"`
 	PasswordFile string   `yaml:"password-file,omitempty" json:"passwordFile,omitempty"`
 	TokenFile    string   `yaml:"token-file,omitempty" json:"tokenFile,omitempty"`
+
+	PlaintextLogin bool `yaml:"plaintext-login,omitempty" json:"plaintextLogin,omitempty"`
 }
 
 // Paths returns the fields that name files, by key.

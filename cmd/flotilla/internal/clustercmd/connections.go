@@ -131,6 +131,7 @@ type clientConnectionJSON struct {
 	Protocol          string     `json:"protocol"`
 	Listener          string     `json:"listener"`
 	WebSocket         bool       `json:"webSocket"`
+	Encryption        string     `json:"encryption"` // tls, none or unknown
 	User              string     `json:"user"`
 	ClientID          string     `json:"clientId"`
 	Software          string     `json:"software"`
@@ -160,7 +161,7 @@ func connectionToJSON(c *client.ClientConnection) clientConnectionJSON {
 	view := clientConnectionJSON{ID: c.ID, Broker: c.Broker, Protocol: c.Protocol, Listener: c.Listener,
 		WebSocket: c.WebSocket, User: c.User, ClientID: c.ClientID, Software: c.Software, Address: c.Address,
 		Since: c.Since.UTC(), Shared: c.Shared, BytesIn: c.BytesIn.Total, BytesOut: c.BytesOut.Total,
-		BytesInPerSecond: c.BytesIn.PerSecond, BytesOutPerSecond: c.BytesOut.PerSecond}
+		BytesInPerSecond: c.BytesIn.PerSecond, BytesOutPerSecond: c.BytesOut.PerSecond, Encryption: connectionEncryption(c)}
 	if !c.Closed.IsZero() {
 		view.Closed = new(c.Closed.UTC())
 	}
@@ -178,6 +179,8 @@ func connectionProtocol(c *client.ClientConnection) string {
 	return c.Protocol
 }
 
+func connectionEncryption(c *client.ClientConnection) string { return cmp.Or(c.Encryption, "unknown") }
+
 func connectionState(c *client.ClientConnection) string {
 	switch {
 	case !c.Closed.IsZero():
@@ -193,10 +196,12 @@ func writeConnections(w io.Writer, list *client.ClientConnectionList) {
 		cli.Printf(w, "No connection matches.\n")
 		return
 	}
-	t := cli.NewTable("ID", "PROTOCOL", "USER", "CLIENT", "ADDRESS", "STATE", "IN", "OUT", "SINCE", "SOFTWARE")
+	t := cli.NewTable("ID", "PROTOCOL", "USER", "CLIENT", "ADDRESS", "STATE", "IN", "OUT", "SINCE", "ENCRYPTION",
+		"SOFTWARE")
 	for _, c := range list.Connections {
 		t.Row(c.ID, connectionProtocol(&c), cli.Dash(c.User), cli.Dash(c.ClientID), c.Address, connectionState(&c),
-			connectionRate(c.BytesIn), connectionRate(c.BytesOut), cli.Since(c.Since.UnixMilli()), cli.Dash(c.Software))
+			connectionRate(c.BytesIn), connectionRate(c.BytesOut), cli.Since(c.Since.UnixMilli()),
+			connectionEncryption(&c), cli.Dash(c.Software))
 	}
 	t.Write(w)
 	if more := list.Matched - int64(len(list.Connections)); more > 0 {
@@ -211,6 +216,7 @@ func writeConnection(w io.Writer, rows []client.ClientConnection) {
 	t.Row("Protocol:", connectionProtocol(c))
 	t.Row("Broker:", fmt.Sprintf("%d, listener %s", c.Broker, c.Listener))
 	t.Row("Address:", c.Address)
+	t.Row("Encryption:", connectionEncryption(c))
 	t.Row("State:", connectionState(c))
 	t.Row("Since:", cli.Since(c.Since.UnixMilli()))
 	t.Row("In:", connectionRate(c.BytesIn)+", "+cli.KnownBytes(c.BytesIn.Total)+" in total")

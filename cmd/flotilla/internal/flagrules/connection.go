@@ -6,7 +6,8 @@ import (
 )
 
 // connectionFlags are the global flags that say how to reach a cluster.
-var connectionFlags = []string{"brokers", "tls-dir", "user", "password-file", "token-file", "profile", "timeout"}
+var connectionFlags = []string{"brokers", "tls-dir", "user", "password-file", "token-file", "plaintext-login",
+	"profile", "timeout"}
 
 const noClient = "which is not a client of a cluster"
 
@@ -24,7 +25,8 @@ var localCommands = []struct {
 	{"health", "whose check needs no login", []string{"brokers", "tls-dir", "profile", "timeout"}},
 	{"object-store", noClient, []string{"timeout"}},
 	{"kubernetes set-rack", noClient, []string{"timeout"}},
-	{"profile add", "which does not save it", []string{"brokers", "tls-dir", "user", "password-file", "token-file"}},
+	{"profile add", "which does not save it",
+		[]string{"brokers", "tls-dir", "user", "password-file", "token-file", "plaintext-login"}},
 	{"profile describe", noClient, []string{"profile"}},
 	{"profile", noClient, nil},
 	{"container", noClient, nil},

@@ -80,6 +80,8 @@ var storageRules = []rule{
 
 var brokerRules = []rule{
 	warnedWithout("tls-dir", "tls-mode", "tls-names"),
+	warned(not(is("tls-mode", "require")), "until --tls-mode require: clients without TLS need no login",
+		"plaintext-listeners"),
 	warnedWithout("audit-log", "audit-log-bytes"),
 	warned(hasNoCollector, "without --traces", "traces-ratio"),
 	warnedWithout("object-store", "no-versioning-warning"),

@@ -20,9 +20,9 @@ func addCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add NAME",
 		Short: "Add a profile",
-		Long: `Save --brokers, --tls-dir, --user, --password-file and --token-file under a name. Only the command
-line counts, not the environment or a configuration file. Paths are stored as absolute paths. The
-command does not contact the cluster.`,
+		Long: `Save --brokers, --tls-dir, --user, --password-file, --token-file and --plaintext-login under a name.
+Only the command line counts, not the environment or a configuration file. Paths are stored as
+absolute paths. The command does not contact the cluster.`,
 		Example: `  flotilla profile add local --brokers 127.0.0.1:7070 --use
   flotilla profile add prod --brokers prod-1:7070 --tls-dir certs --user ada --password-stdin < password.txt`,
 		Args: cli.ExactArgs("NAME"),
@@ -93,6 +93,7 @@ func typedProfile(a *cli.App, passwordStdin bool) (p cli.Profile, err error) {
 	p = cli.Profile{
 		Brokers: a.Brokers, TLSDir: typed("tls-dir", a.TLSDir), User: typed("user", a.User),
 		PasswordFile: typed("password-file", a.PasswordFile), TokenFile: typed("token-file", a.TokenFile),
+		PlaintextLogin: a.Typed("plaintext-login") && a.PlaintextLogin,
 	}
 	switch hasPassword := passwordStdin || p.PasswordFile != ""; {
 	case !a.Typed("brokers"):

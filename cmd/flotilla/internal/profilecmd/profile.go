@@ -186,6 +186,9 @@ func showCommand(a *cli.App) *cobra.Command {
 			t.Row("User:", cli.Dash(p.User))
 			t.Row("Password file:", cli.Dash(p.PasswordFile))
 			t.Row("Token file:", cli.Dash(p.TokenFile))
+			if p.PlaintextLogin {
+				t.Row("Plaintext login:", "allowed")
+			}
 			return a.Emit(view, t.Write)
 		}),
 	}

@@ -100,6 +100,8 @@ secretsKey:
 tls:
   # false disables encryption, authentication and ACLs.
   enabled: true
+  # Client listeners that also accept logins without TLS, as NAME or NAME=NETWORK: [kafka, mqtt=10.0.0.0/8].
+  plaintextListeners: []
   # A secret with ca.crt, tls.crt and tls.key. Empty: cert-manager issues the certificate.
   existingSecret: ""
   certManager:

@@ -1,10 +1,21 @@
 {{- /* Settings that depend on the number of brokers are here and not in the pod template, so scaling restarts no pod. */}}
 {{- $name := include "flotilla.name" . }}
 {{- $external := .Values.external }}
-{{- $managed := list "id" "data-dir" "join" "bootstrap-expect" "bootstrap-admin" "rack" "tls-dir" "insecure" }}
+{{- $managed := list "id" "data-dir" "join" "bootstrap-expect" "bootstrap-admin" "rack" "tls-dir" "insecure" "plaintext-listeners" }}
 {{- range $key, $_ := .Values.config }}
 {{- if or (has $key $managed) (regexMatch "^advertise-|-addr$|^kafka-listener$" $key) }}
 {{- fail (printf "config.%s is set by the chart: see values.yaml for the corresponding value" $key) }}
+{{- end }}
+{{- end }}
+{{- $listeners := concat (include "flotilla.clientPorts" . | fromYaml | keys | sortAlpha) (list "console") }}
+{{- if $external.enabled }}
+{{- $listeners = append $listeners "EXTERNAL" }}
+{{- end }}
+{{- range .Values.tls.plaintextListeners }}
+{{- if not $.Values.tls.enabled }}
+{{- fail "tls.plaintextListeners needs tls.enabled: without it, no password is checked" }}
+{{- else if not (has (splitList "=" . | first) $listeners) }}
+{{- fail (printf "tls.plaintextListeners: %s is not one of the enabled listeners: %s" . (join ", " $listeners)) }}
 {{- end }}
 {{- end }}
 {{- with get .Values.config "super-users" }}

@@ -107,6 +107,9 @@ spec:
             {{- if .Values.tls.enabled }}
             - --tls-dir=/etc/flotilla/tls
             - --bootstrap-admin=/etc/flotilla/admin/password
+            {{- with .Values.tls.plaintextListeners }}
+            - {{ printf "--plaintext-listeners=%s" (join "," .) | quote }}
+            {{- end }}
             {{- else }}
             - --insecure
             {{- $short := printf "%s.%s" $name .Release.Namespace }}
