@@ -16,7 +16,7 @@ var flagSubjects = []struct{ title, patterns string }{
 	{"Membership", "rack *peer-addr *gossip-addr"},
 	{"Monitoring", "metrics-addr health-addr console pprof traces* log-*"},
 	{"Client listeners", "*-addr *-hosts *-origins *-proxies kafka-* sqs-* mqtt-* pulsar-*"},
-	{"Security", "tls-* token-* audit-* secrets-* super-users session-lifetime"},
+	{"Security", "tls-* plaintext-listeners token-* audit-* secrets-* super-users session-lifetime"},
 	{"Topics, groups and transactions", "default-* auto-create-topics offsets-* min-session-timeout transaction*"},
 	{"Memory and sizes", "memory-limit *-bytes no-adaptive-batching"},
 	{"Disk and compaction", "disk-* scrub-* compact-*"},

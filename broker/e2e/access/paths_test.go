@@ -92,7 +92,14 @@ func TestEveryPathIsGuarded(t *testing.T) {
 	})
 }
 
-// try runs a path with each kind of destination, and with the first kind also without TLS.
+// alsoWithoutTLS selects enough trials for a path to pass one message and refuse another, with its first kind.
+func (p path) alsoWithoutTLS(kind kinds, state string) bool {
+	if first := p.kinds & -p.kinds; kind != first {
+		return false
+	}
+	return state == "denied later" || state == "denied" && p.after != refused
+}
+
 func (b *securedBroker) try(t *testing.T, group string, p path, operation api.Operation) {
 	for kind, noun := range nouns {
 		if p.kinds&kind == 0 {
@@ -103,7 +110,7 @@ func (b *securedBroker) try(t *testing.T, group string, p path, operation api.Op
 				t.Parallel()
 				run(b.newTrial(t, p, kind, operation))
 			})
-			if firstKind := p.kinds & -p.kinds; kind != firstKind {
+			if !p.alsoWithoutTLS(kind, state) {
 				continue
 			}
 			t.Run(fmt.Sprintf("%s/%s/%s/%s without TLS", group, p.name, noun, state), func(t *testing.T) {
