@@ -148,6 +148,7 @@ func readProfile(path string) (p Profile, _ error) {
 	keys := &cobra.Command{Use: "profile"}
 	keys.Flags().StringSliceVar(&p.Brokers, "brokers", nil, "")
 	keys.Flags().StringVar(&p.User, "user", "", "")
+	keys.Flags().BoolVar(&p.PlaintextLogin, "plaintext-login", false, "")
 	for key, field := range p.Paths() {
 		keys.Flags().StringVar(field, key, "", "")
 	}
