@@ -198,6 +198,9 @@ func (k *Consumer) failed(fs *fetchState, err error) {
 		if e := new(Error); errors.As(err, &e) && fs.fetch < e.LogStartOffset {
 			reset = Earliest() // all that is left of what it was to read
 		}
+		if e, ok := errors.AsType[*Error](err); ok && k.cfg.onReset != nil {
+			k.cfg.onReset(fs.tp, fs.position, e.LogStartOffset)
+		}
 		k.client.cfg.logger.Warn("offset out of range, starting over", "partition", fs.tp, "offset", fs.fetch, "at", reset)
 		k.discard(fs)
 		k.moveTo(fs, reset)

@@ -30,6 +30,7 @@ type consumerConfig struct {
 	maxPoll        int
 	decodeLimit    int
 	reset          Position
+	onReset        func(tp TopicPartition, offset, logStart int64)
 	readCommitted  bool
 	rack           string
 }
@@ -97,4 +98,11 @@ func WithReadCommitted() ConsumerOption {
 // GroupConsumer goes on where WithStart says.
 func WithReset(p Position) ConsumerOption {
 	return consumerOption(func(c *consumerConfig) { c.reset = p })
+}
+
+// WithOnReset calls f when the consumer leaves an offset that its partition does not have, as WithReset describes. If
+// the offset is below logStart, the records between them were deleted unread. f must return quickly, and must not call
+// the consumer.
+func WithOnReset(f func(tp TopicPartition, offset, logStart int64)) ConsumerOption {
+	return consumerOption(func(c *consumerConfig) { c.onReset = f })
 }

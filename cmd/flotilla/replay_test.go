@@ -27,6 +27,7 @@ func TestReplay(t *testing.T) {
 	defer d.stop(t)
 	for name, test := range map[string]func(replayTest){
 		"exact copy": testExactCopy, "refused imports": testRefusedImports, "ranges": testRanges,
+		"open transaction": testOpenTransaction, "outside the log": testOutsideTheLog, "unions": testFilterInUnions,
 		"wrong clock": testWrongClock, "partly read": testPartlyRead, "dead member": testDeadMember,
 		"positions": testPositionFlags,
 	} {

@@ -33,6 +33,15 @@ func (s *Schema) ToReadableJSON(payload []byte, indexes []int) (text []byte, err
 	return s.parsed.ToJSON(payload, indexes)
 }
 
+// ToPlainJSON is ToReadableJSON without the names of Avro's union branches: "ada" instead of {"string":"ada"}.
+func (s *Schema) ToPlainJSON(payload []byte, indexes []int) (text []byte, err error) {
+	defer classify(ErrPayload, &err)
+	if a, ok := s.parsed.(*avro.Schema); ok {
+		return a.ToPlainJSON(payload)
+	}
+	return s.parsed.ToJSON(payload, indexes)
+}
+
 // FromReadableJSON is the inverse of ToReadableJSON. It refuses an Avro value that its type cannot hold exactly.
 func (s *Schema) FromReadableJSON(text []byte, indexes []int) (payload []byte, err error) {
 	defer classify(ErrPayload, &err)

@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 func init() {
 	cases["export of ranges"] = testExportOfRanges
+	cases["export with warnings"] = testExportWithWarnings
 	cases["export of large batches"] = testExportOfLargeBatches
 }
 
@@ -103,4 +105,51 @@ func testExportOfLargeBatches(s suite) {
 	if n, err := io.Copy(io.Discard, resp.Body); err == nil {
 		s.Errorf("an incomplete download of %d bytes has ended without an error", n)
 	}
+}
+
+func testExportWithWarnings(s suite) {
+	const topic = "export-short"
+	s.c.CreateTopic(topic, 1, 1)
+	for n := range 3 {
+		at := time.Now().Add(time.Duration(2*n-7) * time.Hour)
+		s.appendBatch(topic, 0, record.Record{Timestamp: at.UnixMilli(), Value: fmt.Appendf(nil, `{"n":%d}`, n)})
+	}
+	s.ok(s.b.DeleteRecords(s.Context(), api.TopicPartition{Topic: topic}, 1))
+	root := s.root()
+	producer, err := root.client().NewProducer(client.WithTransactionalID(topic),
+		client.WithTransactionTimeout(10*time.Minute))
+	s.must(err)
+	defer func() { s.must(producer.Close(s.Context())) }()
+	transaction, err := producer.BeginTransaction(s.Context())
+	s.must(err)
+	s.must(producer.Produce(s.Context(), &client.Record{Topic: topic}))
+	check := func(query, positions, warning string) {
+		s.Helper()
+		query = "topic=" + topic + "&" + query
+		root.exports(query, positions)
+		s.c.Eventually(query, func() error { // the marker of a transaction follows its end
+			resp, _ := root.send(http.MethodGet, "/export?"+query, nil)
+			got := resp.Header.Get("Flotilla-Warning")
+			if !strings.Contains(got, warning) || (got == "") != (warning == "") {
+				return fmt.Errorf("the warning is %q, want %q", got, warning)
+			}
+			return nil
+		})
+	}
+	const open, deleted, missing = "a transaction is open", "before offset 1 were deleted", ".m exists in no record"
+	check("", "0@1 0@2", open)
+	check("from=-4h", "0@2", open)
+	check("until=3", "0@1 0@2", "")
+	check("until=-1h", "0@1 0@2", "")
+	root.shows("/records?topic="+topic, open, "!"+deleted)
+	s.must(transaction.Abort(s.Context()))
+	check("", "0@1 0@2", "")
+	check("from=0", "0@1 0@2", deleted)
+	check("from=-8h", "0@1 0@2", deleted)
+	check("until=1", "", deleted)
+	check("until=6", "0@1 0@2", "beyond the end")
+	check("find=.n%3D2", "0@2", "")
+	check("find=.m%3D2", "", missing)
+	root.shows("/records?from=time&at=-8h&find=.m%3D2&topic="+topic, deleted, missing, "!"+open)
+	root.shows(preview("reset-offsets", "group", topic, "topic", topic, "to", "offset", "at", "0"), deleted)
 }

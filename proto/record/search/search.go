@@ -92,34 +92,70 @@ func (f Filter) Match(r *record.Record) bool {
 		return slices.ContainsFunc(r.Headers,
 			func(h record.HeaderField) bool { return h.Key == f.header && bytes.Contains(h.Value, f.text) })
 	case atPath:
-		return hasAt(r.Value, f.path, string(f.text))
+		matches, _ := f.matchPath(r.Value, nil)
+		return matches
 	}
 	return true
 }
 
-// hasAt reports whether a JSON document has a value at a path. A string is compared without its quotes, and any other
-// value in its compact JSON form. A missing field of an object counts as null.
-func hasAt(document []byte, path []string, want string) bool {
+// matchPath looks for the path in a value, and in its plain form unless that is nil. A field that its object lacks
+// counts as null, unless the other form has it.
+func (f Filter) matchPath(value, plain []byte) (matches, exists bool) {
+	documents := [][]byte{value}
+	if plain != nil && !bytes.Equal(plain, value) {
+		documents = append(documents, plain)
+	}
+	omitted := false
+	for _, document := range documents {
+		v, found := valueAt(document, f.path)
+		if found == present && equals(v, string(f.text)) {
+			return true, true
+		}
+		exists = exists || found == present
+		omitted = omitted || found == lastFieldMissing
+	}
+	return omitted && !exists && equals(nil, string(f.text)), exists
+}
+
+// presence says how much of a path a document has.
+type presence int
+
+const (
+	absent presence = iota
+	lastFieldMissing
+	present
+)
+
+func valueAt(document []byte, path []string) (v any, found presence) {
 	d := json.NewDecoder(bytes.NewReader(document))
 	d.UseNumber()
-	var v any
 	if err := d.Decode(&v); err != nil {
-		return false
+		return nil, absent
 	}
+	found = present
 	for _, name := range path {
 		switch in := v.(type) {
 		case map[string]any:
-			v = in[name]
+			field, ok := in[name]
+			if !ok {
+				found = lastFieldMissing
+			}
+			v = field
 		case []any:
 			i, err := strconv.Atoi(name)
 			if err != nil || i < 0 || i >= len(in) {
-				return false
+				return nil, absent
 			}
 			v = in[i]
 		default:
-			return false
+			return nil, absent
 		}
 	}
+	return v, found
+}
+
+// equals compares a string without its quotes, and any other value in its compact JSON form.
+func equals(v any, want string) bool {
 	if s, ok := v.(string); ok {
 		return s == want
 	}

@@ -73,25 +73,32 @@ func (p *tab) replayForms(c *cluster) {
 	p.resetToTime(c, berlin)
 	p.skipRecord(c)
 	p.removeDeadMember(c)
+	p.readWarnings(c)
 }
 
-// exportForm begins on the page of the records from 06:00 UTC on.
-func (p *tab) exportForm(c *cluster) {
+// downloads clicks on a text, and waits for a file with this content.
+func (p *tab) downloads(text, name, want string) {
+	p.t.Helper()
 	dir := p.t.TempDir()
 	_, err := chromedp.Call(p.ctx, browser.SetDownloadBehavior,
 		browser.SetDownloadBehaviorParams{Behavior: browser.SetDownloadBehaviorBehaviorAllow, DownloadPath: dir})
 	if err != nil {
 		p.t.Fatal(err)
 	}
+	p.click(text)
+	eventually(p.t, "the download is "+want, func() error {
+		got, err := os.ReadFile(filepath.Join(dir, name))
+		return expect(string(got) == want, string(got), err)
+	})
+}
+
+// exportForm begins on the page of the records from 06:00 UTC on.
+func (p *tab) exportForm(c *cluster) {
 	p.click("Export records")
 	p.fill("Stop before", "2024-01-31 10:00 +01:00")
 	p.snapshot("export")
-	p.click("Download")
-	want := c.run("consume hours --read-committed --partitions 0 --from offset:6 --count 3 -o json")
-	eventually(p.t, "the download is "+want, func() error {
-		got, err := os.ReadFile(filepath.Join(dir, "hours.jsonl"))
-		return expect(string(got) == want, string(got), err)
-	})
+	p.downloads("Download", "hours.jsonl",
+		c.run("consume hours --read-committed --partitions 0 --from offset:6 --count 3 -o json"))
 }
 
 func (p *tab) resetToTime(c *cluster, shown string) {

@@ -146,9 +146,16 @@ func planReset(ctx context.Context, b Broker, f form) (plan, error) {
 		p.row(placeOf(r.Topic, r.Partition), from, strconv.FormatInt(int64(r.To), 10), effect)
 	}
 	soughtMs := int64(replay.NoTime)
-	if req.Kind == api.ResetTimestamp {
-		soughtMs = req.Value
+	var target replay.Target
+	switch req.Kind {
+	case api.ResetTimestamp:
+		soughtMs, target.TimeMs = req.Value, &req.Value
+	case api.ResetOffset:
+		target.Offset = &req.Value
+	case api.ResetShift:
+		target.Shift = &req.Value
 	}
+	p.checkBounds(ctx, b, resets, target)
 	p.addLandings(ctx, b, gaps, resets, soughtMs)
 	if d, err := b.DescribeGroup(ctx, req.Group); err == nil { // a reset can also create the group
 		p.noteMembers(&d)

@@ -136,6 +136,9 @@ func planResetReader(ctx context.Context, b Broker, f form) (plan, error) {
 		}
 		p.row(strconv.Itoa(int(m.Partition)), from, strconv.FormatInt(int64(m.To), 10), effect)
 	}
+	if soughtMs != replay.NoTime {
+		p.checkBounds(ctx, b, resets, replay.Target{TimeMs: &soughtMs})
+	}
 	p.addLandings(ctx, b, gaps, resets, soughtMs)
 	p.Text = fmt.Sprintf("The %s %s skips up to %s and gets %s again.", r.Kind.Title(), r.Name, plural(skipped, "message"),
 		countOf(repeated))

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas/payloads"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -25,10 +26,13 @@ type schemaDecoder struct {
 	ctx      context.Context
 	registry schemas.Registry
 	topic    string
+	plain    bool // also decode the form that the paths of filters need
+	evicts   bool // a full cache is emptied, so that decodedSchemas only bounds the memory
 
 	mu           sync.Mutex
 	keys, values map[schemaRef]loadedSchema
 	waited       time.Duration // for the registry
+	unavailable  error         // of a lookup that may succeed later
 }
 
 // schemaRef is a schema ID, or the revision of a Pub/Sub schema.
@@ -46,9 +50,10 @@ type loadedSchema struct {
 
 // decoded is a key or value. data is its JSON form, or else the stored bytes.
 type decoded struct {
-	data []byte
-	size int // as stored
-	note string
+	data  []byte
+	size  int // as stored
+	note  string
+	plain []byte // Avro without the names of union branches, or nil
 }
 
 func (d decoded) content() content {
@@ -97,6 +102,9 @@ func (d *schemaDecoder) decode(cache map[schemaRef]loadedSchema, data, header []
 	if err = s.err; err == nil && ref.subject == "" {
 		data, indexes, err = frame.Payload(s.Type() == schema.Protobuf)
 	}
+	if err == nil && d.plain && s.Type() == schema.Avro {
+		out.plain, err = s.ToPlainJSON(data, indexes)
+	}
 	if err == nil {
 		data, err = s.ToReadableJSON(data, indexes)
 	}
@@ -113,6 +121,9 @@ func (d *schemaDecoder) load(cache map[schemaRef]loadedSchema, ref schemaRef) lo
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	s, ok := cache[ref]
+	if !ok && d.evicts && len(cache) == decodedSchemas {
+		clear(cache)
+	}
 	if ok || len(cache) == decodedSchemas {
 		return s
 	}
@@ -126,6 +137,9 @@ func (d *schemaDecoder) load(cache map[schemaRef]loadedSchema, ref schemaRef) lo
 	if s.err == nil {
 		s.Schema, s.err = payloads.Load(ctx, d.registry,
 			schemas.IDRequest{ID: v.ID, GUID: schemas.GUID(ref.id.GUID), Subject: ref.subject, Scope: ref.scope})
+	}
+	if s.err != nil && (ctx.Err() != nil || api.CodeOf(s.err).Retriable()) {
+		d.unavailable = s.err
 	}
 	cache[ref], d.waited = s, d.waited+time.Since(began)
 	return s

@@ -39,6 +39,10 @@ type exportRange struct {
 	next, end record.Offset
 	// fromMs and untilMs also select by timestamp, unless they are replay.NoTime. Timestamps need not be in order.
 	fromMs, untilMs int64
+	// wantedEnd is what end would be without open transactions.
+	wantedEnd record.Offset
+	warnings  partitionWarnings
+	filter    *exportFilter
 }
 
 // download is the response of an export.
@@ -46,6 +50,26 @@ type download struct {
 	w     http.ResponseWriter
 	topic string
 	begun bool
+	// asks is set for a browser, which shows no headers. It gets the warnings as a page, with a link to the file.
+	asks     bool
+	warnings []string
+}
+
+// errUnconfirmed ends an export before its first byte, to show its warnings.
+var errUnconfirmed = errors.New("the export has warnings")
+
+// exportWarningsView is the page that a browser gets in place of an incomplete file.
+type exportWarningsView struct {
+	Warnings []string
+	Anyway   string
+}
+
+func (d *download) warn(warnings []string) error {
+	d.warnings = append(d.warnings, warnings...)
+	if d.asks && !d.begun && len(warnings) > 0 {
+		return errUnconfirmed
+	}
+	return nil
 }
 
 func (d *download) write(chunk []byte) error {
@@ -54,6 +78,9 @@ func (d *download) write(chunk []byte) error {
 		h.Set("Content-Type", "application/x-ndjson")
 		h.Set("Cache-Control", "no-store")
 		h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": d.topic + ".jsonl"}))
+		for _, warning := range d.warnings {
+			h.Add("Flotilla-Warning", mime.QEncoding.Encode("utf-8", warning))
+		}
 		d.begun = true
 	}
 	d.allow(server.StallTimeout + server.TransferTime(int64(len(chunk))))
@@ -71,8 +98,13 @@ func (c *Console) export(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	d := &download{w: w, topic: q.topicParam("topic")}
+	d.asks = strings.Contains(r.Header.Get("Accept"), "text/html") && q.FormValue("anyway") == ""
 	switch err := c.sendExport(q, d); {
 	case err == nil:
+	case errors.Is(err, errUnconfirmed):
+		_, body := c.render(q, page{path: "/records", title: "Export", template: "export-warnings"},
+			exportWarningsView{d.warnings, "/export?anyway=1&" + r.URL.Query().Encode()}, nil)
+		send(w, r, http.StatusOK, body, "")
 	case d.begun:
 		// The response must not end normally, or the browser would take a part for the whole file.
 		d.allow(-time.Hour)
@@ -88,7 +120,15 @@ func (c *Console) sendExport(q *request, d *download) error {
 	if err != nil {
 		return err
 	}
+	filter, err := newExportFilter(q, d.topic)
+	if err != nil {
+		return err
+	}
+	if err := d.warn(c.exportWarnings(q, ranges)); err != nil {
+		return err
+	}
 	for _, r := range ranges {
+		r.filter = filter
 		for r.next < r.end {
 			if c.opts.Stopping() {
 				return api.Errorf(api.CodeRequestTimedOut, "the broker is stopping")
@@ -100,11 +140,18 @@ func (c *Console) sendExport(q *request, d *download) error {
 			if err != nil {
 				return err
 			}
-			err = d.write(chunk)
+			if len(chunk) > 0 { // until the first record, the response can still report a problem
+				err = d.write(chunk)
+			}
 			release()
 			if err != nil {
 				return err
 			}
+		}
+	}
+	if filter != nil {
+		if err := d.warn(missingPaths(filter.matcher)); err != nil {
+			return err
 		}
 	}
 	return d.write(nil)
@@ -142,22 +189,28 @@ func (r *exportRange) read(ctx context.Context, b anywhere.Fetcher) (chunk []byt
 	}
 	decoders <- struct{}{}
 	defer func() { <-decoders }()
+	r.filter.beginChunk(ctx)
 	from := r.next
 	r.next = read.Next
 	err = anywhere.Records(&read, from, func(one *record.Record) error {
-		if one.Offset >= r.end || len(chunk) >= exportChunkBytes {
+		late := one.Offset > from && r.filter.endsChunk()
+		if one.Offset >= r.end || len(chunk) >= exportChunkBytes || late {
 			r.next = one.Offset
 			return errChunkEnds
 		}
 		if !r.selects(one.Timestamp) {
 			return nil
 		}
+		complete := *one
+		complete.Headers = properties.Complete(one)
+		matches, err := r.filter.matches(complete)
+		if err != nil || !matches {
+			return err
+		}
 		if exportSize(one) > exportRecordBytes {
 			return api.Errorf(api.CodeMessageTooLarge, "the record %d@%d is larger than %s: export it with flotilla consume",
 				r.Partition, one.Offset, bytesOf(exportRecordBytes))
 		}
-		complete := *one
-		complete.Headers = properties.Complete(one)
 		chunk = replay.AppendJSON(chunk, r.Topic, r.Partition, complete)
 		return nil
 	})
@@ -256,17 +309,31 @@ func (r *exportRange) resolve(ctx context.Context, b Broker, from, until exportB
 			api.Position{Kind: kind, Timestamp: ms, Isolation: record.ReadCommitted})
 		return found.Offset, err
 	}
+	// The uncommitted end comes first, so that a record that arrives in between is not taken for a transaction.
+	find := anywhere.Lookup(ctx, b, r.TopicPartition)
+	logEnd, err := find(replay.LogEnd)
+	if err != nil {
+		return false, err
+	}
 	start, startErr := list(api.PositionEarliest, 0)
 	end, endErr := list(api.PositionLatest, 0)
 	if err := cmp.Or(startErr, endErr); err != nil {
 		return false, err
 	}
 	r.next, r.end, r.fromMs, r.untilMs = max(start, from.offset), end, from.ms, until.ms
+	last := max(end, record.Offset(logEnd))
+	r.wantedEnd = last
 	if until.offset >= 0 {
-		r.end = min(end, until.offset)
+		r.end, r.wantedEnd = min(end, until.offset), min(last, until.offset)
+	}
+	if err := r.checkStart(find, from, until); err != nil {
+		return false, err
+	}
+	if until.offset > last {
+		r.warnings.add(r.TopicPartition, replay.BeyondEnd(int64(until.offset), int64(last)))
 	}
 	if from.ms == replay.NoTime {
-		return from.offset <= end, nil
+		return from.offset <= last, nil
 	}
 	found, err := list(api.PositionTimestamp, from.ms)
 	if found < 0 {

@@ -11,6 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/readers"
 	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/proto/record/search"
 	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
@@ -134,7 +135,7 @@ func (v *recordView) traceCommand() string {
 
 func (v *recordView) readRecord(q *request) {
 	s := &scan{broker: q.broker, tp: v.TopicPartition, bytes: scanBytes, until: time.Now().Add(scanTime),
-		decoder: newSchemaDecoder(q, v.Topic), match: func(*record.Record) bool { return true }}
+		decoder: newSchemaDecoder(q, v.Topic), matcher: search.NewMatcher()}
 	switch err := s.forwards(q.Context(), v.Offset, v.Offset+1); {
 	case err != nil && ops.IsRefusal(err):
 		v.Notes = append(v.Notes, "The record's content needs the permission to read the topic.")

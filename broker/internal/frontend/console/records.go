@@ -22,6 +22,7 @@ import (
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/proto/record/keyhash"
 	"github.com/flotilla-log/flotilla/proto/record/search"
+	"github.com/flotilla-log/flotilla/proto/replay"
 	"github.com/flotilla-log/flotilla/proto/topicname"
 	typed "github.com/flotilla-log/flotilla/proto/units"
 )
@@ -56,6 +57,8 @@ type recordsView struct {
 	Next    string
 	Note    string
 	Command string
+	// Warnings say what the page lacks, and ExportWarnings what only an export would lack.
+	Warnings, ExportWarnings []string
 }
 
 // Every brings a live page up to date each second.
@@ -169,23 +172,26 @@ func (v *recordsView) browse(q *request) error {
 			partitions = append(partitions, int32(p))
 		}
 		if v.Partitions > partitionsShown {
-			v.Note = fmt.Sprintf("Showing the first %d partitions. Select a partition to see others.", partitionsShown)
+			v.note(fmt.Sprintf("Showing the first %d partitions. Select a partition to see others.", partitionsShown))
 		}
 	}
 	scans := make([]*scan, len(partitions))
 	errs := make([]error, len(partitions))
 	share := scanBytes / min(len(partitions), 8)
 	decoder := newSchemaDecoder(q, v.Topic)
+	matcher := search.NewMatcher(filter)
+	decoder.plain = matcher.HasPath()
 	eachOf(q.Context(), len(partitions), func(ctx context.Context, i int) {
 		scans[i] = &scan{broker: q.broker, tp: api.TopicPartition{Topic: v.Topic, Partition: partitions[i]},
-			match: filter.Match, bytes: share, until: time.Now().Add(scanTime), decoder: decoder}
+			matcher: matcher, bytes: share, until: time.Now().Add(scanTime), decoder: decoder}
 		errs[i] = scans[i].run(ctx, v.From, v.At)
 	})
 	if err := errors.Join(errs...); err != nil && !slices.Contains(errs, nil) {
 		return errs[0]
 	} else if err != nil {
-		v.Note = "Some partitions cannot be read at the moment: " + err.Error()
+		v.note("Some partitions cannot be read at the moment: " + err.Error() + ".")
 	}
+	v.addWarnings(scans, matcher, decoder)
 	var early []string
 	for i, s := range scans {
 		v.Scanned += s.seen
@@ -205,6 +211,10 @@ func (v *recordsView) browse(q *request) error {
 		}
 		return c
 	})
+	more := len(v.Rows) > recordsShown || slices.ContainsFunc(scans, func(s *scan) bool { return s.next < s.end })
+	if more && !newest && len(partitions) > 1 {
+		v.note("More records follow. Select a partition to page through them, or export them.")
+	}
 	v.Rows = v.Rows[:min(len(v.Rows), recordsShown)]
 	if s := scans[0]; len(partitions) == 1 && !newest && s.next < s.end {
 		v.Next = strconv.FormatInt(int64(s.next), 10)
@@ -212,10 +222,11 @@ func (v *recordsView) browse(q *request) error {
 	switch {
 	case len(early) == 0:
 	case v.Find == "" && newest:
-		v.Note = "The records are large, so the newest ones may be missing here. Choose a partition, or an offset to begin at."
+		v.note("The records are large, so the newest ones may be missing here. Choose a partition, or an offset to " +
+			"begin at.")
 	case v.Find != "":
-		v.Note = fmt.Sprintf("The search reached its limit after %s. Select a partition and a start offset "+
-			"or time.", plural(v.Scanned, "record"))
+		v.note(fmt.Sprintf("The search reached its limit after %s. Select a partition and a start offset "+
+			"or time.", plural(v.Scanned, "record")))
 	}
 	return nil
 }
@@ -224,7 +235,7 @@ func (v *recordsView) browse(q *request) error {
 type scan struct {
 	broker  Broker
 	tp      api.TopicPartition
-	match   func(*record.Record) bool
+	matcher *search.Matcher
 	bytes   int // that may still be read
 	until   time.Time
 	decoder *schemaDecoder
@@ -233,7 +244,9 @@ type scan struct {
 	rows      []recordRow
 	seen      int
 	next, end record.Offset
-	cut       bool // it ended for bytes or until
+	cut       bool           // it ended for bytes or until
+	warning   string         // about the start
+	bounds    record.Offsets // as of the last read
 }
 
 func (s *scan) run(ctx context.Context, from, at string) error {
@@ -254,9 +267,18 @@ func (s *scan) run(ctx context.Context, from, at string) error {
 		if err != nil || n < 0 {
 			return api.Errorf(api.CodeInvalidRequest, "%q is not an offset: use a number, 0 or greater", at)
 		}
+		if n < int64(start.Offset) {
+			s.warning = replay.Deleted(int64(start.Offset))
+		} else if n > int64(end.Offset) {
+			s.warning = replay.BeyondEnd(n, int64(end.Offset))
+		}
 		return s.forwards(ctx, min(max(record.Offset(n), start.Offset), end.Offset), end.Offset)
 	case "time":
 		ms, err := parseTime(at)
+		if err != nil {
+			return err
+		}
+		s.warning, err = anywhere.Lookup(ctx, s.broker, s.tp).CheckTime(ms)
 		if err != nil {
 			return err
 		}
@@ -318,6 +340,7 @@ func (s *scan) forwards(ctx context.Context, from, to record.Offset) error {
 			return err
 		}
 		s.bytes -= max(read.Bytes, 1<<10)
+		s.bounds = read.Offsets
 		fates := s.fates(ctx, req, &read)
 		for _, b := range read.Batches {
 			if err := s.take(b, fates, to); err != nil {
@@ -382,7 +405,9 @@ func (s *scan) take(batch []byte, fate func(record.Header) string, to record.Off
 		s.next = r.Offset + 1
 		key, value := s.decoder.record(r)
 		r.Key, r.Value, r.Headers = key.data, value.data, properties.Complete(r)
-		if s.seen++; !s.match(r) {
+		s.seen++
+		matches := s.matcher.Match(r, value.plain)
+		if !matches {
 			return nil
 		}
 		row := recordRow{

@@ -13,6 +13,9 @@ import (
 // landingsWait bounds the reads of one preview. The rows that are left have no timestamp.
 const landingsWait = 5 * time.Second
 
+// boundsWait bounds the lookups of checkBounds.
+const boundsWait = 3 * time.Second
+
 // addLandings completes the rows of a reset's preview, one for each of resets, with the timestamp of the record that
 // is read next. soughtMs is replay.NoTime unless the reset is to a time.
 func (p *plan) addLandings(ctx context.Context, b Broker, topics gapFinder, resets []api.OffsetReset, soughtMs int64) {
@@ -38,6 +41,25 @@ func (p *plan) addLandings(ctx context.Context, b Broker, topics gapFinder, rese
 	}
 	if unchecked > 0 {
 		p.Notes = append(p.Notes, "The timestamps of "+plural(unchecked, "partition")+" were not checked.")
+	}
+}
+
+// checkBounds warns where the target of a reset is outside a partition.
+func (p *plan) checkBounds(ctx context.Context, b Broker, resets []api.OffsetReset, target replay.Target) {
+	ctx, cancel := context.WithTimeout(ctx, boundsWait)
+	defer cancel()
+	moves := make([]replay.Move, len(resets))
+	for i, r := range resets {
+		moves[i] = replay.Move{From: int64(r.From), To: int64(r.To), Find: anywhere.Lookup(ctx, b, r.TopicPartition)}
+	}
+	found, err := target.Check(moves)
+	var warnings partitionWarnings
+	for i, warning := range found {
+		warnings.add(resets[i].TopicPartition, warning)
+	}
+	p.Warnings = append(p.Warnings, replay.Abridge(warnings)...)
+	if err != nil {
+		p.Notes = append(p.Notes, "The target was not compared with the bounds of all partitions.")
 	}
 }
 

@@ -102,7 +102,8 @@ func (s *stream) step(ctx context.Context, wait time.Duration) error {
 
 // appendPosition gives the client an ID even without a record, so that a stream from "latest" resumes without a gap.
 func (s *stream) appendPosition(b []byte) []byte {
-	return fmt.Appendf(b, "event: position\nid: %[1]s\ndata: {\"cursor\":\"%[1]s\"}\n\n", s.cursor.appendTo(nil))
+	b = fmt.Appendf(b, "event: position\nid: %[1]s\ndata: {\"cursor\":\"%[1]s\"", s.cursor.appendTo(nil))
+	return append(s.appendWarnings(b), "}\n\n"...)
 }
 
 // reconnectLater answers a retriable error with an empty stream, because an EventSource never retries after a status

@@ -33,7 +33,12 @@ func (q *request) commitOffsets() error {
 	} else if err != nil {
 		return err
 	}
-	return q.reply(http.StatusOK, object{"committed": len(offsets)})
+	reply := object{"committed": len(offsets)}
+	warnings := q.checkCommits(offsets)
+	if len(warnings) > 0 {
+		reply["warnings"] = warnings
+	}
+	return q.reply(http.StatusOK, reply)
 }
 
 func (q *request) listOffsets() error {

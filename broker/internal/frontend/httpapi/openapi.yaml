@@ -165,7 +165,7 @@ paths:
         - $ref: "#/components/parameters/lastEventID"
       responses:
         "200":
-          description: The events message (a Record), position (a cursor) and problem (a Problem).
+          description: The events message (a Record), position (a cursor and any warnings) and problem (a Problem).
           content: {text/event-stream: {schema: {type: string}}}
         default: {$ref: "#/components/responses/Problem"}
   /v1/groups/{group}/offsets:
@@ -465,6 +465,7 @@ components:
       properties:
         records: {type: array, items: {$ref: "#/components/schemas/Record"}}
         cursor: {type: string}
+        warnings: {type: array, items: {type: string}, description: Why records are or may be missing.}
     NewKeyRecord:
       type: object
       properties:
@@ -547,6 +548,7 @@ components:
       required: [committed]
       properties:
         committed: {type: integer}
+        warnings: {type: array, items: {type: string}, description: Offsets outside their partitions.}
     NewMessage:
       type: object
       properties:

@@ -34,7 +34,8 @@ func (q *request) poll() error {
 	if err != nil {
 		return err
 	}
-	q.deliver(memory, append(r.cursor.appendTo(append(b, `],"cursor":"`...)), "\"}\n"...))
+	b = append(r.cursor.appendTo(append(b, `],"cursor":"`...)), '"')
+	q.deliver(memory, append(r.appendWarnings(b), "}\n"...))
 	return nil
 }
 

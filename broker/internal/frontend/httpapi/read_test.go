@@ -33,6 +33,29 @@ func read(c caller) {
 			}
 		}
 	}
+	_, err := c.cluster.Broker(c.cluster.Leader("read", 1)).DeleteRecords(c.Context(),
+		api.TopicPartition{Topic: "read", Partition: 1}, 1)
+	c.must(err)
+	const deleted, early = "the records before offset 1 were deleted", "time=1970-01-01T00:00:01Z"
+	c.warns("GET "+path+"?"+early, "", "partition 1: "+deleted)
+	c.warns("GET /v1/topics/read/events?max=1&"+early, "", deleted)
+	c.warns("GET "+path+"?time=1970-01-01T00:00:03Z", "", "")
+	c.warns("GET "+path, "", "")
+	for offset, want := range []string{deleted, "", "", "", "offset 4 is beyond the end"} {
+		c.warns("POST /v1/groups/readers/offsets", fmt.Sprintf(`{"topic":"read","partition":1,"offset":%d}`, offset), want)
+	}
+}
+
+// warns wants a warning with a text, or none if the text is empty. It polls, since a slow leader affects warnings.
+func (c caller) warns(call, body, want string) {
+	c.Helper()
+	c.cluster.Eventually(call, func() error {
+		text := c.want(call, body, 200).text
+		if !strings.Contains(text, want) || strings.Contains(text, `"warnings"`) != (want != "") {
+			return fmt.Errorf("%s, want the warning %q", text, want)
+		}
+		return nil
+	})
 }
 
 // transactions reads one record at a time, so that cursors point into transactions.
@@ -52,6 +75,12 @@ func transactions(c caller) {
 		}
 	}
 	for _, id := range c.cluster.Running() {
+		const open = "stops at offset 8 instead of 11, because a transaction is open"
+		for query, want := range map[string]string{
+			"": open, "offset=8": open, "max=4": "", "isolation=read_uncommitted": "",
+		} {
+			c.at(id).warns("GET "+path+"?"+query, "", want)
+		}
 		for isolation, want := range map[string]string{"read_committed": "abcd", "read_uncommitted": "xaybcdzew"} {
 			got, call := "", "GET "+path+"?max=1&isolation="+isolation
 			for a := c.at(id).want(call, "", 200); len(a.Records) > 0; a = c.at(id).want(call+"&cursor="+a.Cursor, "", 200) {
@@ -64,6 +93,7 @@ func transactions(c caller) {
 	}
 	c.must(producer.EndTransaction(c.Context(), kgo.TryAbort))
 	c.want("GET /v1/topics/txn/events?max=5", "", 200, `"value":"a"`, `"value":"e"`)
+	c.warns("GET "+path, "", "")
 }
 
 func events(c caller) {

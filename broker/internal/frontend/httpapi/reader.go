@@ -29,6 +29,9 @@ type reader struct {
 	left      int64 // records until the limit
 	// earliest has the partitions that begin at their first record, with its offset when the reader began.
 	earliest map[int32]record.Offset
+	// deleted has a warning or "" for each position, until it is sent.
+	deleted   []string
+	obstacles []obstacle
 }
 
 // errEnough ends a read early.
@@ -85,6 +88,7 @@ func (r *reader) begin(t api.TopicMetadata) error {
 	if err != nil {
 		return err
 	}
+	r.deleted = make([]string, len(r.cursor.positions))
 	g, ctx := panics.WithContext(r.ctx)
 	g.SetLimit(8)
 	for i := range r.cursor.positions {
@@ -93,7 +97,11 @@ func (r *reader) begin(t api.TopicMetadata) error {
 			p.offset = offset
 		} else if p.offset = exact; exact < 0 {
 			g.Go(func() (err error) {
-				p.offset, err = r.find(ctx, api.TopicPartition{Topic: t.Name, Partition: p.partition}, start)
+				tp := api.TopicPartition{Topic: t.Name, Partition: p.partition}
+				p.offset, err = r.find(ctx, tp, start)
+				if err == nil && start.Kind == api.PositionTimestamp {
+					r.deleted[i], err = anywhere.Lookup(ctx, r.broker, tp).CheckTime(start.Timestamp)
+				}
 				return err
 			})
 		}
@@ -236,6 +244,7 @@ func (r *reader) fetch(ctx context.Context, wait time.Duration) ([]api.FetchResu
 	if moved {
 		return r.fetch(ctx, wait)
 	}
+	r.noteObstacles(results)
 	progress := false
 	for _, read := range results {
 		if read.Err != nil && !anywhere.Transient(read.Err) {

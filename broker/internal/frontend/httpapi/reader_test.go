@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -50,5 +51,15 @@ func TestEndsBatch(t *testing.T) {
 		if endsBatch(results, 0, offset) != (offset%3 == 2) || endsBatch(results, 1, offset) {
 			t.Errorf("the result for offset %d is wrong", offset)
 		}
+	}
+}
+
+func TestUnavailablePartitionIsReported(t *testing.T) {
+	r := &reader{only: -1, left: 1, cursor: cursor{positions: []position{{partition: 0}, {partition: 1}}}}
+	results := make([]api.FetchResult, 2)
+	results[1].Partition, results[1].Err = 1, api.Errorf(api.CodeLeaderNotAvailable, "no leader")
+	r.noteObstacles(results)
+	if got := string(r.appendWarnings(nil)); !strings.HasPrefix(got, `,"warnings":["partition 1: it cannot be read`) {
+		t.Errorf("got %s", got)
 	}
 }

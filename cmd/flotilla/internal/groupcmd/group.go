@@ -13,6 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/recordcmd"
+	"github.com/flotilla-log/flotilla/proto/replay"
 	"github.com/flotilla-log/flotilla/proto/units"
 )
 
@@ -129,7 +130,8 @@ type resetOptions struct {
 	execute    bool
 
 	target client.ResetTo
-	sought time.Time // zero unless the target is a time
+	sought time.Time     // zero unless the target is a time
+	asked  replay.Target // the offset or the shift
 }
 
 func groupResetCommand(a *cli.App) *cobra.Command {
@@ -185,6 +187,7 @@ func (o *resetOptions) parse() error {
 			return cli.UsageErrorf("--to %s: %q is not a number", to, arg)
 		}
 		o.target = client.ByShift(shift)
+		o.asked.Shift = &shift
 		return nil
 	}
 	if _, err := units.ParseTime(arg, time.Now()); name == "time" && err != nil {
@@ -193,6 +196,9 @@ func (o *resetOptions) parse() error {
 	start, err := recordcmd.ParseFrom(to)
 	if err != nil || start.Kind == recordcmd.StartLast {
 		return cli.UsageErrorf("--to %q: use earliest, latest, offset:N, PARTITION@OFFSET, time:T or shift:N", to)
+	}
+	if offset, err := strconv.ParseInt(arg, 10, 64); name == "offset" && err == nil {
+		o.asked.Offset = &offset
 	}
 	o.target, o.sought = client.ToPosition(start.Position()), start.Time()
 	return nil
@@ -239,5 +245,5 @@ func (o *resetOptions) run(ctx context.Context, a *cli.App, admin *client.Admin,
 	if !o.execute {
 		warnAboutMembers(ctx, a, admin, group)
 	}
-	return ResetReport{Resets: list, Executed: o.execute, Sought: o.sought}.Emit(ctx, a, admin)
+	return ResetReport{Resets: list, Executed: o.execute, Sought: o.sought, asked: o.asked}.Emit(ctx, a, admin)
 }

@@ -1,6 +1,7 @@
 package groupcmd
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"time"
@@ -16,6 +17,7 @@ type ResetReport struct {
 	Resets   []client.OffsetReset
 	Executed bool
 	Sought   time.Time // zero unless the reset is by time
+	asked    replay.Target
 }
 
 // Emit prints the offsets. For a dry run or a reset by time, it also reads the records at which the partitions land.
@@ -27,6 +29,7 @@ func (r ResetReport) Emit(ctx context.Context, a *cli.App, admin *client.Admin) 
 	if !r.Executed || !r.Sought.IsZero() {
 		r.addLandings(ctx, a, admin, rows)
 	}
+	r.checkBounds(ctx, a, admin, rows)
 	return a.Emit(struct {
 		Executed bool              `json:"executed"`
 		Resets   []OffsetResetJSON `json:"resets"`
@@ -56,6 +59,29 @@ func (r ResetReport) addLandings(ctx context.Context, a *cli.App, admin *client.
 			rows[i].TimestampMs, rows[i].Warning = &l.TimestampMs, l.Warning
 		}
 		recordcmd.WarnAboutLanding(a, tps[i], l, "the reset replays them too")
+	}
+}
+
+// checkBounds warns where the target is outside a partition.
+func (r ResetReport) checkBounds(ctx context.Context, a *cli.App, admin *client.Admin, rows []OffsetResetJSON) {
+	target := r.asked
+	if !r.Sought.IsZero() {
+		ms := r.Sought.UnixMilli()
+		target.TimeMs = &ms
+	}
+	moves := make([]replay.Move, len(rows))
+	for i, reset := range r.Resets {
+		moves[i] = replay.Move{From: reset.From, To: reset.To, Find: recordcmd.Lookup(ctx, admin, reset.TopicPartition)}
+	}
+	found, err := target.Check(moves)
+	var warnings recordcmd.Warnings
+	for i, warning := range found {
+		rows[i].Warning = cmp.Or(rows[i].Warning, warning)
+		warnings.Add(r.Resets[i].TopicPartition, warning)
+	}
+	warnings.Print(a.Stderr)
+	if err != nil {
+		cli.Printf(a.Stderr, "warning: the target was not compared with the bounds of all partitions: %v\n", err)
 	}
 }
 

@@ -36,7 +36,8 @@ type ConsumeOptions struct {
 	decodeSet bool
 	Start     StartAt
 	UntilEnd  bool
-	stop      StartAt // the offset or time of --until, which implies UntilEnd
+	stop      StartAt    // the offset or time of --until, which implies UntilEnd
+	short     *shortfall // nil: no warnings
 }
 
 const consumeLong = `Consume all partitions of a topic, the partitions in --partitions, or those assigned to this member
@@ -151,6 +152,9 @@ func (o *ConsumeOptions) reading() (opts []client.ConsumerOption) {
 	if o.committed {
 		opts = append(opts, client.WithReadCommitted())
 	}
+	if o.short != nil {
+		opts = append(opts, client.WithOnReset(o.short.groupMoved))
+	}
 	return append(opts, client.WithRack(o.rack))
 }
 
@@ -182,6 +186,7 @@ func runConsume(ctx context.Context, a *cli.App, topic string, o ConsumeOptions)
 	if err != nil {
 		return err
 	}
+	o.short = &shortfall{stderr: a.Stderr}
 	var closing error // the last commit, for instance
 	err = a.WithClient(func(c *client.Client) error {
 		n, err := cli.RequireTopic(ctx, c, topic)
@@ -194,7 +199,8 @@ func runConsume(ctx context.Context, a *cli.App, topic string, o ConsumeOptions)
 			return err
 		}
 		decodeWith(ctx, a, c.Admin(), out, o)
-		filterWith(ctx, a, c.Admin(), out, filters)
+		endSearch := filterWith(ctx, c.Admin(), out, filters, o)
+		defer endSearch()
 		o.selectByTime(out)
 		err = Pump(ctx, source, out, o.count)
 		if group, ok := source.(*GroupSource); ok && cli.IsBrokenPipe(err) {
@@ -203,6 +209,9 @@ func runConsume(ctx context.Context, a *cli.App, topic string, o ConsumeOptions)
 		closing = source.Close()
 		return err
 	}, a.ExplainWaits())
+	if o.count == 0 || out.written < o.count {
+		o.short.print(o.short.atEnd)
+	}
 	if errors.Is(err, context.Canceled) && o.count == 0 && !o.UntilEnd {
 		err = nil // Ctrl-C is the usual end
 	}
@@ -216,7 +225,7 @@ func OpenSource(
 	if err != nil {
 		return nil, err
 	}
-	ends, err := o.findEnds(ctx, c, wanted)
+	ends, err := o.checkedEnds(ctx, c, wanted)
 	if err != nil {
 		return nil, err
 	}
@@ -403,9 +412,10 @@ func beforeEnds(records []*client.Record, ends map[client.TopicPartition]int64) 
 
 // RecordWriter prints records.
 type RecordWriter struct {
-	w      *bufio.Writer
-	append func(dst []byte, r *Consumed) ([]byte, error)
-	buf    []byte
+	w       *bufio.Writer
+	append  func(dst []byte, r *Consumed) ([]byte, error)
+	buf     []byte
+	written int64 // records
 	// matches selects the records that Pump prints. nil selects all.
 	matches func(*client.Record) (bool, error)
 }
@@ -457,6 +467,7 @@ func (o *RecordWriter) Write(records []*client.Record) error {
 			return err
 		}
 	}
+	o.written += int64(len(records))
 	return o.w.Flush()
 }
 

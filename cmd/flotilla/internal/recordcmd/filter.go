@@ -5,11 +5,14 @@ import (
 	"errors"
 	"io"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/proto/record/search"
+	"github.com/flotilla-log/flotilla/proto/schema"
 	"github.com/flotilla-log/flotilla/proto/schema/schemaid"
 )
 
@@ -49,21 +52,41 @@ func parseFilters(texts []string) ([]search.Filter, error) {
 // recordFilter selects the records that consume prints. It has a decoder of its own, so that the output format does
 // not change what matches.
 type recordFilter struct {
-	filters []search.Filter
+	matcher *search.Matcher
 	decoder *schemaDecoder
-	stderr  io.Writer
+	short   *shortfall
 	warned  bool
 }
 
-// filterWith makes Pump skip the records that fail a filter.
-func filterWith(ctx context.Context, a *cli.App, admin *client.Admin, out *RecordWriter, filters []search.Filter) {
+// missingPathWait is the time from the first record after which a read without an end reports a missing path.
+const missingPathWait = 3 * time.Second
+
+// filterWith makes Pump skip the records that fail a filter. Call end after Pump, to report paths that no record had.
+func filterWith(
+	ctx context.Context, admin *client.Admin, out *RecordWriter, filters []search.Filter, o ConsumeOptions,
+) (end func()) {
 	if len(filters) == 0 {
-		return
+		return func() {}
 	}
-	f := &recordFilter{filters: filters, stderr: a.Stderr, decoder: &schemaDecoder{
+	matcher := search.NewMatcher(filters...)
+	f := &recordFilter{matcher: matcher, short: o.short, decoder: &schemaDecoder{
 		admin: admin, requested: true, readable: true, stderr: io.Discard, cache: map[scopedID]cachedSchema{},
 	}}
-	out.matches = func(r *client.Record) (bool, error) { return f.matches(ctx, FromClient(r)) }
+	report := sync.OnceFunc(func() { o.short.print(matcher.Warnings()) })
+	var timer *time.Timer
+	out.matches = func(r *client.Record) (bool, error) {
+		matches, err := f.matches(ctx, FromClient(r))
+		if timer == nil && !o.UntilEnd {
+			timer = time.AfterFunc(missingPathWait, report)
+		}
+		return matches, err
+	}
+	return func() {
+		if timer != nil {
+			timer.Stop()
+		}
+		report()
+	}
 }
 
 func (f *recordFilter) matches(ctx context.Context, c *Consumed) (_ bool, err error) {
@@ -75,12 +98,29 @@ func (f *recordFilter) matches(ctx context.Context, c *Consumed) (_ bool, err er
 		return false, err
 	}
 	r.Headers = c.Headers
-	for _, filter := range f.filters {
-		if !filter.Match(&r) {
-			return false, nil
-		}
+	return f.matcher.Match(&r, f.plainValue(ctx, c)), nil
+}
+
+// plainValue returns an Avro value without the names of its union branches, if a filter needs that. Otherwise it
+// returns nil. searchable has already handled the errors.
+func (f *recordFilter) plainValue(ctx context.Context, c *Consumed) []byte {
+	if !f.matcher.HasPath() || c.Value == nil || len(c.Value) > search.DecodedBytesMax {
+		return nil
 	}
-	return true, nil
+	id, frame, ok := schemaOf(c, c.Value, schemaid.ValueHeader)
+	if !ok {
+		return nil
+	}
+	s := f.decoder.lookUp(ctx, id)
+	if s.err != nil || s.Type() != schema.Avro {
+		return nil
+	}
+	payload := c.Value
+	if id.version == 0 {
+		payload, _, _ = frame.Payload(false)
+	}
+	plain, _ := s.ToPlainJSON(payload, nil)
+	return plain
 }
 
 // searchable returns a key or value as JSON if the user may read its schema, and otherwise as it is stored. An
@@ -95,7 +135,7 @@ func (f *recordFilter) searchable(ctx context.Context, c *Consumed, data []byte,
 	}
 	if !f.warned {
 		f.warned = true
-		cli.Printf(f.stderr, "warning: records whose schema you may not read are searched as stored: %v\n", err)
+		f.short.print(Warnings{"records whose schema you may not read are searched as stored: " + err.Error()})
 	}
 	return data, nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/proto/replay"
 )
 
 type getOptions struct {
@@ -132,6 +133,9 @@ func printHistory(
 		if err := out.Write(page.Records); err != nil {
 			return err
 		}
+	}
+	if page.LogStartOffset > o.from {
+		cli.Printf(a.Stderr, "warning: the history may be incomplete: %s\n", replay.Deleted(page.LogStartOffset))
 	}
 	if page.Pending {
 		cli.Printf(a.Stderr, "warning: the history ends before offset %d, which is in an open transaction\n", page.Next)

@@ -107,7 +107,7 @@ func (o *ConsumeOptions) selectByTime(out *RecordWriter) {
 	}
 	filter := out.matches
 	out.matches = func(r *client.Record) (bool, error) {
-		if r.Timestamp.Before(o.Start.Time()) || !r.Timestamp.Before(o.stop.Time()) {
+		if !o.inTimeRange(r) {
 			return false, nil
 		}
 		if filter == nil {
@@ -115,4 +115,8 @@ func (o *ConsumeOptions) selectByTime(out *RecordWriter) {
 		}
 		return filter(r)
 	}
+}
+
+func (o *ConsumeOptions) inTimeRange(r *client.Record) bool {
+	return !r.Timestamp.Before(o.Start.Time()) && r.Timestamp.Before(o.stop.Time())
 }

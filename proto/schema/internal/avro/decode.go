@@ -23,6 +23,15 @@ func (s *Schema) ToJSON(payload []byte, _ []int) ([]byte, error) { return s.toJS
 // ToReadableJSON is ToJSON with logical types as text.
 func (s *Schema) ToReadableJSON(payload []byte) ([]byte, error) { return s.toJSON(payload, true) }
 
+// ToPlainJSON is ToReadableJSON without the names of union branches.
+func (s *Schema) ToPlainJSON(payload []byte) ([]byte, error) {
+	d := decoder{in: payload, convert: true, readable: true, bare: true}
+	if err := d.run(s.root); err != nil {
+		return nil, err
+	}
+	return d.out, nil
+}
+
 func (s *Schema) toJSON(payload []byte, readable bool) ([]byte, error) {
 	d := decoder{in: payload, convert: true, readable: readable}
 	if err := d.run(s.root); err != nil {
@@ -39,6 +48,7 @@ type decoder struct {
 	err     error
 
 	readable bool // write logical types as text
+	bare     bool // write only the value of a union
 	maxOut   int  // if positive, a second limit on out
 }
 
@@ -229,6 +239,8 @@ func (d *decoder) union(n *node, depth int) {
 	case d.err != nil:
 	case n.children[i].kind == "null":
 		d.write("null")
+	case d.bare:
+		d.value(n.children[i], depth+1)
 	default:
 		d.key("{", n.children[i].name)
 		d.value(n.children[i], depth+1)
