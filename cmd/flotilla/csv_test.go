@@ -64,7 +64,7 @@ func testCSVTimestamps(t *inputTest) {
 	t.topic("dated", "retention.ms=-1")
 	const flags = " --csv --timestamp-column at"
 	t.given("at\n2020-01-01\n2020-01-03T01:00:00+01:00\n1578182400000\n", "produce dated"+flags, cli.ExitOK)
-	for _, cell := range []string{"01/02/2020", "1578182400", "now", "1960-01-01"} {
+	for _, cell := range []string{"01/02/2020", "2020010515", "now", "1960-01-01"} {
 		t.given("at\n"+cell, "produce dated"+flags, cli.ExitBadData, "line 2", cell)
 	}
 	for from, want := range map[string]string{"2020-01-03": "12", "2020-01-03T00:00:01": "2", "2020-01-06": ""} {

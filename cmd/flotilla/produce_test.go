@@ -87,6 +87,8 @@ func TestInput(t *testing.T) {
 		"encodings": testEncodings, "CSV": testCSV, "CSV timestamps": testCSVTimestamps, "CSV types": testCSVTypes,
 		"CSV to a queue": testQueueCSV, "priorities": testSendPriority,
 		"exports": testExports, "advice": testAdvice, "CSV forms": testCSVForms,
+		"partitioner": testPartitioner, "JSON": testJSONInput, "oversized import": testOversizedImport,
+		"edited export": testEditedDecoded,
 	} {
 		t.Run(name, func(t *testing.T) { test(&inputTest{t, d.grpc}) })
 	}

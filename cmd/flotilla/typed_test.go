@@ -41,7 +41,7 @@ func testShapes(t *inputTest) {
 	t.topic("shapes")
 	rejected := recordcmd.ProduceSummary{Topic: "shapes", Rejected: 1, NextLine: 1}
 	for input, cause := range map[string]string{
-		`[{"k":1},{"k":2}]`: "JSON array", "[\n{\"k\":1}\n]\n": "JSON array", "{\n\"k\":1\n}\n": "several lines",
+		`[{"k":1},{"k":2}]`: "JSON array", "[\n{\"k\":1},\n]\n": "JSON array", "{\n\"k\":1,\n}\n": "several lines",
 		"{\"k\":1}\r{\"k\":2}\r\n": "(CR) only", strings.Repeat("{}\r", 99): "(CR) only",
 		"[" + strings.Repeat(`{"k":1},`, 99): "JSON array",
 	} {
@@ -85,8 +85,8 @@ func testTypedTimes(t *inputTest) {
 			t.Errorf("%s: %+v, want %q", from, got, want)
 		}
 	}
-	t.says(consume("time:1798400000"), "warning", "milliseconds", "1970", "in seconds, write 1798400000000")
-	t.says(t.cli("", "group", "reset-offsets", "g", "--topics", "times", "--to", "time:1798400000"), "in seconds")
+	t.says(consume("time:1798400000"), "warning", "Unix seconds", "2026-12-27")
+	t.says(t.cli("", "group", "reset-offsets", "g", "--topics", "times", "--to", "time:1798400000"), "Unix seconds")
 	t.says(t.exits(cli.ExitNotFound, "consume", "hidden"), "lack permission")
 }
 

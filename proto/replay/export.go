@@ -36,7 +36,7 @@ type Header struct {
 	ValueBase64 []byte  `json:"valueBase64,omitempty"`
 }
 
-// Decoded shows a key or value that has a schema. An import ignores it.
+// Decoded shows a key or value that has a schema. An import never stores it.
 type Decoded struct {
 	SchemaID int32           `json:"schemaId"`
 	Data     json.RawMessage `json:"data"`

@@ -46,7 +46,7 @@ func Land(read record.ReadFunc, at record.Offset, soughtMs int64, now time.Time)
 		if err != nil {
 			return s.Landing, err
 		}
-		err = s.walk(res.Batches)
+		err = walk(res.Batches, decodedBytesMax, s.visit)
 		if res.Release != nil {
 			res.Release()
 		}
@@ -70,7 +70,7 @@ type landingSearch struct {
 }
 
 // walk accepts several batches in one slice, which is how a client receives them.
-func (s *landingSearch) walk(batches [][]byte) error {
+func walk(batches [][]byte, bytesMax int, visit func(*record.Record) error) error {
 	for _, data := range batches {
 		for len(data) > 0 {
 			batch, rest, err := record.Next(data)
@@ -80,7 +80,7 @@ func (s *landingSearch) walk(batches [][]byte) error {
 			data = rest
 			h, err := record.ParseHeader(batch)
 			if err == nil && !h.Attributes.IsControl() {
-				err = record.Walk(batch, decodedBytesMax, s.visit)
+				err = record.Walk(batch, bytesMax, visit)
 			}
 			if err != nil {
 				return err

@@ -30,6 +30,9 @@ func FuzzRoundTrip(f *testing.F) {
 
 func FuzzParseJSON(f *testing.F) {
 	f.Add(`{"valueBase64":"","headers":[{"key":"a"}],"valueDecoded":{"schemaId":1,"data":{"a":1}}}`)
+	for _, line := range otherFormats {
+		f.Add(line)
+	}
 	f.Fuzz(func(t *testing.T, line string) {
 		first, _, err := ParseJSON([]byte(line), 7)
 		if err != nil {
@@ -42,11 +45,34 @@ func FuzzParseJSON(f *testing.F) {
 	})
 }
 
+// otherFormats has one record as kcat and as the HTTP API write it.
+var otherFormats = []string{
+	`{"topic":"t","partition":2,"offset":0,"tstype":"create","ts":9,"broker":1,"headers":["h","` + "\xfe" +
+		`","i",null],"key":"{}","payload":"\u0000` + "\xff" + `é\n"}`,
+	`{"partition":2,"offset":0,"timestamp":9,"key":{},"value_base64":"AP/DqQo=",` +
+		`"headers":[{"name":"h","value_base64":"/g=="},{"name":"i","value":null}]}`,
+}
+
+func TestOtherFormats(t *testing.T) {
+	want := record.Record{Timestamp: 9, Key: []byte("{}"), Value: []byte("\x00\xffé\n"),
+		Headers: []record.HeaderField{{Key: "h", Value: []byte{0xfe}}, {Key: "i"}}}
+	for _, line := range otherFormats {
+		got, partition, err := ParseJSON([]byte(line), 7)
+		if err != nil || partition != 2 || !reflect.DeepEqual(got, want) {
+			t.Errorf("%q gives %#v in partition %d, %v", line, got, partition, err)
+		}
+	}
+}
+
 func TestEditedLines(t *testing.T) {
 	for line, want := range map[string]int64{
 		`{"value":"v"}`:                 7,
 		`{"value":"v","timestampMs":0}`: 0,
 		`{"value":"v","timestamp":"1970-01-01T01:00:02+01:00"}`: 2000,
+		`{"value":"v","timestamp":"2026-12-30 01:50:00Z"}`:      1798595400000,
+		`{"value":"v","timestamp":1769871845}`:                  1769871845000,
+		`{"value":"v","timestamp":1769871845,"offset":0}`:       1769871845,
+		`{"value":"v","timestamp":"-","timestampMs":-5}`:        -5,
 	} {
 		if r, partition, err := ParseJSON([]byte(line), 7); err != nil || r.Timestamp != want || partition != -1 {
 			t.Errorf("%s: %+v, partition %d, %v", line, r, partition, err)
@@ -55,13 +81,18 @@ func TestEditedLines(t *testing.T) {
 	for line, want := range map[string]string{
 		`{"key":"k"}`:                    "value is required",
 		`{"value":"v","city":"Oslo"}`:    `unknown field "city"`,
-		`{"value":{}}`:                   "value cannot be a JSON object",
+		`{"value":true}`:                 "value cannot be a JSON bool",
 		`{"value":"v","key":1}`:          ": key cannot be a JSON number",
 		`{"value":"v","valueBase64":""}`: "cannot be combined",
 		`{"valueBase64":"!"}`:            "base64",
 		`{"value":"v"}{"value":"w"}`:     "text follows",
 		`{"value":"v"`:                   "unexpected EOF",
 		"{\"value\":\"\xff\"}":           "not UTF-8",
+		`{"value":"v","timestampMs":-5}`: "before 1970",
+		`{"value":"v","timestamp":-5}`:   "before 1970",
+		`{"value":"v","ts":1}`:           "needs payload",
+		`{"value":"v","payload":"w"}`:    "cannot be combined",
+		`{"payload":"","headers":["a"]}`: "followed by its value",
 		`null`:                           "expected a JSON object",
 
 		`{"value":"v","timestamp":"2026-01-31T12:00:00"}`:                  "with a zone",

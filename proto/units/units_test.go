@@ -22,7 +22,7 @@ var (
 	times = map[string]int64{"2026-12-27 10:00": nowMs, "2026-12-27t10:00:00z": nowMs, "2026-12-27 11:00:00+01": nowMs,
 		"2026-12-27 05:00:00 -0500": nowMs, "2026-12-27 10:00:00,250": nowMs + 250, "2026-12-27 10:00 UTC": nowMs,
 		"2026-12-27": nowMs - 36e6, "NOW": nowMs, "-1h": nowMs - 36e5, "now-1h": nowMs - 36e5,
-		"2 days ago": nowMs - 1728e5, "1798400000": 1798400000, "1969-01-01": 0}
+		"2 days ago": nowMs - 1728e5, "1798400000": 1798400000000, "4000": 4000, "1969-01-01": 0}
 )
 
 func parseTime(s string) (int64, error) { return ParseTime(s, time.UnixMilli(nowMs)) }
@@ -48,9 +48,16 @@ func TestParse(t *testing.T) {
 }
 
 func TestTimeWarning(t *testing.T) {
-	for s, unit := range map[string]string{"1798400000": "seconds", "1798400000000000": "microseconds",
+	for s, unit := range map[string]string{"1798400000000000": "microseconds",
 		"1798400000000000000": "nanoseconds"} {
 		if got := TimeWarning(s); !strings.HasSuffix(got, "in "+unit+", write 1798400000000") {
+			t.Errorf("%s: %q", s, got)
+		}
+	}
+	for s, want := range map[string]string{
+		"1769871845": "read as Unix seconds, which is 2026-01-31T15:04:05Z", "4000": "in seconds, write 4000000",
+	} {
+		if got := TimeWarning(s); !strings.HasSuffix(got, want) {
 			t.Errorf("%s: %q", s, got)
 		}
 	}
@@ -79,6 +86,14 @@ func fuzz[T ~int64](f *testing.F, parse func(string) (T, error), format func(T) 
 
 func decimal(n int64) string { return strconv.FormatInt(n, 10) }
 
+// timeText writes a date where the number would be read as seconds.
+func timeText(ms int64) string {
+	if IsUnixSeconds(ms) {
+		return time.UnixMilli(ms).UTC().Format(time.RFC3339Nano)
+	}
+	return decimal(ms)
+}
+
 func FuzzDuration(f *testing.F) { fuzz(f, ParseDuration, time.Duration.String, durations) }
 func FuzzSize(f *testing.F)     { fuzz(f, ParseSize, decimal, sizes) }
-func FuzzTime(f *testing.F)     { fuzz(f, parseTime, decimal, times) }
+func FuzzTime(f *testing.F)     { fuzz(f, parseTime, timeText, times) }

@@ -20,6 +20,7 @@ func TestForms(t *testing.T) {
 	}{
 		{"topics", (*tab).topicForms}, {"brokers", (*tab).brokerForms}, {"records", (*tab).recordForms},
 		{"queues", (*tab).queueForms}, {"resets", (*tab).resetForms}, {"schemas", (*tab).schemaForm},
+		{"keys and seconds", (*tab).keysAndSeconds},
 		{"mirrors", (*tab).mirrorForms}, {"questions", (*tab).questionForms}, {"replay", (*tab).replayForms},
 	} {
 		t.Run(part.name, func(t *testing.T) {

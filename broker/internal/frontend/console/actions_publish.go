@@ -208,6 +208,9 @@ func planPublishToTopic(ctx context.Context, b Broker, f form) (plan, error) {
 		words = append(words, "--empty-as-null")
 		p.Notes = []string{"In a compacted topic, a null value deletes the key's earlier records."}
 	}
+	if len(m.Key) > 0 && f["partition"] == "" {
+		p.Notes = append(p.Notes, keyPlacementNotes(ctx, b, f["topic"], m.Key)...)
+	}
 	p.Command = command(append(words, "--", topicname.Shown(f["topic"]))...)
 	p.Notes = append(p.Notes, "The command reads the value from standard input, and makes a record of each line.")
 	return p, requirePermission(ctx, b, api.OpWrite, api.ResourceTopic, f["topic"])

@@ -59,7 +59,7 @@ func kindOfStart(at string) string {
 
 // ExportFrom is At for the export's form, in which a number is always an offset.
 func (v *recordsView) ExportFrom() string {
-	if ms, err := strconv.ParseInt(v.At, 10, 64); err == nil && v.From == "time" {
+	if ms, err := parseTime(v.At); err == nil && v.From == "time" && kindOfStart(v.At) == "offset" {
 		return timeOf(ms)
 	}
 	return v.At

@@ -32,4 +32,31 @@ func imports(c caller) {
 	c.want("GET "+path+"?offset=1@1", "", 200, `[{"partition":1,"offset":1,`)
 	c.want("GET "+path+"?offset=1@1&partition=0", "", 400, `"field":"offset"`)
 	c.want("GET "+path+"?offset=3@0", "", 400, `"field":"partition"`)
+	importWarnings(c)
+}
+
+func importWarnings(c caller) {
+	path := c.create("warned", 3, `"retention.ms":-1,"max.message.bytes":2000`)
+	large := `{"timestampMs":1,"value":"` + strings.Repeat("x", 5000) + `"}`
+	c.want("POST "+path+"?partition=0", `{"value":"a"}`+large+`{"value":"b"}`, 200, `"stored":3}`)
+	c.want("GET "+path+"?offset=0@1", "", 200, `xxx","headers":[]},{"partition":0,"offset":2,`)
+
+	const seconds = `{"value":"s","timestamp":1769871845}`
+	c.want("POST "+path+"?partition=1", seconds+`{"value":"s","timestamp":1769871845,"offset":0}`, 200, "Unix seconds")
+	c.want("GET "+path+"?partition=1", "", 200, `"offset":0,"timestamp":1769871845000,`, `"timestamp":1769871845,`)
+	c.want(c.v3("warned"), `{"timestamp":1769871845}`, 200, "2026-01-31T15:04:05.000Z")
+	c.want("POST "+path, `{"timestampMs":-5,"value":""}`, 400, "before 1970")
+	c.want("POST "+path, `{"timestampMs":1,"value":"","valueDecoded":{"data":1}}`, 200, "valueDecoded are ignored")
+
+	const kcat = `{"topic":"warned","partition":1,"offset":0,"ts":5,"key":"ada","payload":"v"}`
+	c.want("POST "+path, kcat, 200, "exported from partition 1 and goes to partition 2")
+	c.want("POST "+path+"?keep_partitions=true", kcat, 200, `"stored":1}`)
+
+	const old = `{"value":"","timestamp":"2020-12-30 01:50:00Z"}`
+	path = c.create("expiring", 1, `"key.index":"true"`)
+	c.want("POST "+path, `{"value":""}`, 200, `"stored":1}`)
+	c.with("If-None-Match", "*").want("POST /v1/topics/expiring/keys/k/records", old, 200, "retention.ms")
+	for _, body := range []string{old, kcat} {
+		c.want("POST "+path, body, 200, "older than the topic's retention.ms")
+	}
 }

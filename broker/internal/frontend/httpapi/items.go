@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/flotilla-log/flotilla/proto/units"
 )
 
 const byteOrderMark = "\ufeff"
@@ -240,13 +242,13 @@ func integer(field string, text []byte, least, most int64) (int64, error) {
 func parseTime(text string) (int64, error) {
 	const dateLength, year10000 = len(time.DateOnly), 253402300800000
 	ms, err := strconv.ParseInt(strings.TrimSuffix(text, ".0"), 10, 64)
-	if err != nil && len(text) > dateLength && strings.IndexByte("Tt ", text[dateLength]) >= 0 {
-		clock := strings.ReplaceAll(strings.ToUpper(text[dateLength+1:]), " ", "+") // a query turns + into a space
-		for _, zone := range []string{"Z07:00", "Z0700", "Z07"} {
-			if t, bad := time.Parse("2006-01-02T15:04:05"+zone, text[:dateLength]+"T"+clock); bad == nil {
-				ms, err = t.UnixMilli(), nil
-				break
-			}
+	if err != nil && len(text) > dateLength {
+		t, ok := units.ParseZonedTime(text)
+		if !ok { // a query turns + into a space
+			t, ok = units.ParseZonedTime(text[:dateLength+1] + strings.ReplaceAll(text[dateLength+1:], " ", "+"))
+		}
+		if ok {
+			ms, err = t.UnixMilli(), nil
 		}
 	}
 	if err != nil || ms < 0 || ms >= year10000 {

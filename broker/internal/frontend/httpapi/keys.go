@@ -123,12 +123,13 @@ func (q *request) appendToKey() error {
 	req := keys.AppendRequest{Ref: q.keyRef(), Last: &last, ID: strings.Trim(q.headerList("Idempotency-Key"), `"`)}
 	valuesOnly, now := q.valuesOnly(), q.server.host.Now().UnixMilli()
 	var starts []int
+	var warnings produceWarnings
 	text, err := q.items(bodyBytesMax, keys.RecordsMax, func(it *item) (err error) {
 		r := record.Record{Value: it.raw, Timestamp: now}
 		if !valuesOnly {
 			f := it.fields(keyRecordFields)
 			r = f.content()
-			r.Timestamp = q.recordTime(&f, now)
+			r.Timestamp = q.recordTime(&f, now, &warnings)
 			err = f.err
 		}
 		req.Records, starts = append(req.Records, r), append(starts, it.at)
@@ -142,7 +143,9 @@ func (q *request) appendToKey() error {
 		return q.appendProblem(err, text, starts)
 	}
 	q.w.Header().Set("ETag", entityTag(res.Last))
-	return q.reply(http.StatusOK, object{"partition": res.Partition, "last_offset": res.Last, "duplicate": res.Duplicate})
+	report := object{"partition": res.Partition, "last_offset": res.Last, "duplicate": res.Duplicate}
+	warnings.addTo(report, q)
+	return q.reply(http.StatusOK, report)
 }
 
 func (q *request) appendProblem(err error, text []byte, starts []int) *problem {

@@ -429,7 +429,7 @@ components:
         value_base64: {type: string, contentEncoding: base64}
         headers: {type: [object, array], items: {$ref: "#/components/schemas/Header"}}
         partition: {type: integer}
-        timestamp: {type: [string, integer], description: RFC 3339 or Unix milliseconds.}
+        timestamp: {type: [string, integer], description: RFC 3339 or Unix milliseconds or seconds.}
         offset: {type: integer, format: int64, description: Ignored.}
     Batch:
       type: object
@@ -447,6 +447,7 @@ components:
       properties:
         stored: {type: integer}
         batches: {type: array, items: {$ref: "#/components/schemas/Batch"}}
+        warnings: {type: array, items: {type: string}}
     Record:
       type: object
       required: [partition, offset, timestamp, headers]
@@ -474,7 +475,7 @@ components:
         value: {$ref: "#/components/schemas/Data"}
         value_base64: {type: string, contentEncoding: base64}
         headers: {type: [object, array], items: {$ref: "#/components/schemas/Header"}}
-        timestamp: {type: [string, integer], description: RFC 3339 or Unix milliseconds.}
+        timestamp: {type: [string, integer], description: RFC 3339 or Unix milliseconds or seconds.}
     KeyHistory:
       type: object
       required: [records, next_offset, more, pending, start_offset]
@@ -491,6 +492,7 @@ components:
         partition: {type: integer}
         last_offset: {type: integer, format: int64}
         duplicate: {type: boolean, description: An earlier attempt had stored the records.}
+        warnings: {type: array, items: {type: string}}
     NewTopic:
       type: object
       required: [name]
@@ -639,7 +641,7 @@ components:
         headers: {type: array, items: {$ref: "#/components/schemas/HeaderV3"}}
         key: {$ref: "#/components/schemas/DataV3"}
         value: {$ref: "#/components/schemas/DataV3"}
-        timestamp: {type: [string, integer], description: RFC 3339 or Unix milliseconds.}
+        timestamp: {type: [string, integer], description: RFC 3339 or Unix milliseconds or seconds.}
     StoredV3:
       type: object
       required: [type, size]
@@ -678,6 +680,7 @@ components:
         end_offset: {type: integer, format: int64}
         stored: {type: integer}
         batches: {type: array, items: {$ref: "#/components/schemas/Batch"}}
+        warnings: {type: array, items: {type: string}}
         results: {type: array, items: {$ref: "#/components/schemas/Result"}}
         error_code: {type: integer, description: Only below /v3.}
         message: {type: string, description: Only below /v3.}

@@ -43,6 +43,7 @@ type bulk struct {
 	share    int // the expected bytes of one partition, if the body is spread evenly
 
 	keepPartitions bool // of exported records
+	warnings       produceWarnings
 
 	batches []*batch
 	open    []*batch // by partition
@@ -68,7 +69,7 @@ func (q *request) produce() error {
 		if p.fixed >= 0 && partition != p.fixed {
 			f.refuse("partition", "differs from the partition in the URL")
 		}
-		r.Timestamp = q.recordTime(&f, now)
+		r.Timestamp = q.recordTime(&f, now, &p.warnings)
 		if f.err != nil {
 			return f.err
 		}
@@ -79,6 +80,7 @@ func (q *request) produce() error {
 	}
 	p.store(q.ctx, q.broker)
 	report, failed := p.report()
+	p.warnings.addTo(report, q)
 	if failed == nil {
 		return q.reply(http.StatusOK, report)
 	}
@@ -169,7 +171,7 @@ func (p *bulk) store(ctx context.Context, log api.Log) {
 		req := api.AppendRequest{TopicPartition: api.TopicPartition{Topic: p.topic.Name, Partition: partition},
 			TopicID: p.topic.ID[:], Expected: p.expected}
 		for i, b := range batches {
-			req.Batch, _ = b.builder.Take() // it has a record and no compression
+			req.Batch, _ = b.builder.Take() // it has a record, and any compression has been tried
 			anywhere.Append(b.ctx, log, req, func(res api.AppendResult, err error) {
 				if b.offset, b.err = res.BaseOffset, err; err != nil && b.ctx.Err() == nil {
 					for _, later := range batches[i+1:] {

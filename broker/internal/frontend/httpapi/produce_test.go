@@ -187,11 +187,11 @@ func validation(c caller) {
 
 // secondsTimestamps checks that no route acknowledges a record that retention deletes because of its timestamp's unit.
 func secondsTimestamps(c caller) {
-	const seconds = `{"key":"k","value":1,"timestamp":1798400000}`
+	const seconds = `{"key":"k","value":1,"timestamp":17984000}`
 	path := c.create("seconds", 1, `"key.index":"true"`)
-	c.want("POST "+path, `{"key":"k","value":0}`+"\n"+seconds, 400, `"line":2`, "in milliseconds", "1970-01-21")
+	c.want("POST "+path, `{"key":"k","value":0}`+"\n"+seconds, 400, `"line":2`, "in milliseconds", "1970-01-01")
 	c.with("If-None-Match", "*").want("POST /v1/topics/seconds/keys/k/records", seconds, 400, "in milliseconds")
-	c.want(c.v3("seconds"), `{"timestamp":1798400000}`, 400, "in milliseconds")
+	c.want(c.v3("seconds"), `{"timestamp":17984000}`, 400, "in milliseconds")
 	c.want("GET /v1/topics/seconds", "", 200, `"end_offset":0`)
 
 	for i, settings := range []string{

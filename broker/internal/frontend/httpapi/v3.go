@@ -159,7 +159,8 @@ func (p *producerV3) parse(raw []byte, report object) (req api.AppendRequest, er
 	}
 	f, partitions := fieldsOf(raw, v3Fields), len(p.target.Partitions)
 	asked := f.number("partition_id", -1, 0, int64(partitions-1))
-	r := record.Record{Timestamp: p.recordTime(&f, p.server.host.Now().UnixMilli())}
+	// Confluent's report has no field for warnings. It shows the timestamp as it was read.
+	r := record.Record{Timestamp: p.recordTime(&f, p.server.host.Now().UnixMilli(), &produceWarnings{})}
 	for i, m := range f.list("headers", "[", "an array") {
 		h := fieldsOf(m.value, v3HeaderFields)
 		h.require("name")

@@ -30,6 +30,11 @@ func (w *Warnings) Printf(format string, args ...any) {
 	cli.Printf(w.To, "warning: line %d: %s\n", w.line, fmt.Sprintf(format, args...))
 }
 
+// columnf is Printf for a warning that each column gets once.
+func (w *Warnings) columnf(column, format string, args ...any) {
+	w.Printf(strings.ReplaceAll(fmt.Sprintf("column %.60q: ", column), "%", "%%")+format, args...)
+}
+
 // CheckText is textfile.CheckLine for input to which --encoding applies.
 func CheckText(line []byte) error {
 	if err := textfile.CheckLine(line); err != nil {

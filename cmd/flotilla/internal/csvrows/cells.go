@@ -36,6 +36,9 @@ var (
 
 // Notation says how a file writes numbers, times and null.
 type Notation struct {
+	// HasCounts collects the columns that have had a Unix time in their field's unit. It may be nil.
+	HasCounts map[string]bool
+
 	DecimalMark string   // "." or ","; empty: a point, where that is unambiguous
 	Delimiter   rune     // a semicolon suggests a locale in which a point separates thousands
 	Nulls       []string // the markers that are null in every field

@@ -28,6 +28,7 @@ type Options struct {
 	Delimiter   rune // 0: detect it
 	HeaderLine  int  // 0: the first row that is not empty, unless it seems to be a title or data
 	MaxRowBytes int
+	PadRows     bool   // a row may lack cells at its end, which are then empty
 	Quoting     string // empty: detect it
 	// Columns replace the names on HeaderLine. If that is 0, the file has no header. An empty name omits its column.
 	Columns  []string
@@ -53,6 +54,7 @@ type Reader struct {
 	written    []string // the names as the file has them
 	headerLine int      // 0 if the file has no header
 	renamed    bool     // the names are those of Options.Columns
+	padRows    bool
 	feed       feed
 	parser     *csv.Reader
 	warnings   *Warnings
@@ -65,7 +67,7 @@ type Reader struct {
 
 // NewReader reads the input up to its header. It returns io.EOF if there is none.
 func NewReader(lines Lines, o Options) (*Reader, error) {
-	r := &Reader{Delimiter: o.Delimiter, feed: feed{lines: lines, maxRowBytes: o.MaxRowBytes},
+	r := &Reader{Delimiter: o.Delimiter, feed: feed{lines: lines, maxRowBytes: o.MaxRowBytes}, padRows: o.PadRows,
 		quoting: o.Quoting, renamed: o.Columns != nil, warnings: cmp.Or(o.Warnings, &Warnings{To: io.Discard})}
 	if err := r.readHeader(o); err != nil {
 		return nil, err
@@ -79,6 +81,10 @@ func (r *Reader) Next() (Row, error) {
 	row := Row{Line: r.feed.rowLine}
 	if err != nil || countFilled(cells) == 0 {
 		return row, err
+	}
+	for r.padRows && len(cells) < len(r.header) {
+		cells = append(cells, "")
+		literal = append(literal, false)
 	}
 	row.Err = r.check(cells)
 	if row.Err != nil {
@@ -110,8 +116,8 @@ func (r *Reader) check(cells []string) error {
 		}
 	}
 	if named < len(r.Columns) {
-		return fmt.Errorf("the row has %s, and the header has %d, separated by %q",
-			cli.Count(named, "value"), len(r.Columns), r.Delimiter)
+		return fmt.Errorf("the row has %s, and the header has %d, separated by %q: if its last cells are empty, pass "+
+			"--pad-rows", cli.Count(named, "value"), len(r.Columns), r.Delimiter)
 	}
 	isName := func(cell, name string) bool { return nameIn(cell) == name }
 	if named > 1 && slices.EqualFunc(trimEmpty(cells), trimEmpty(r.written), isName) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/proto/schema/typed"
+	"github.com/flotilla-log/flotilla/proto/units"
 )
 
 // TimeType describes a field that holds a time.
@@ -147,6 +148,11 @@ func (n Notation) readTime(word string, f Field) (writtenTime, error) {
 	if i := slices.IndexFunc(given, hasForm); i >= 0 && countText.MatchString(word) { // as in 202602301504
 		return writtenTime{}, fmt.Errorf("%.60q is not a valid time in the format %s", word, given[i].text)
 	}
+	if given == nil && n.isSeconds(word, f) {
+		t, _ := countFormat(time.Second).parse(word)
+		n.Warnings.columnf(f.Name, "%.60s is read as Unix seconds, which is %s", word, t.Format(time.RFC3339))
+		return t, nil
+	}
 	var readings []writtenTime
 	for _, format := range likelyFormats(word, f.Time.Unit) {
 		if t, ok := format.parse(word); ok {
@@ -159,7 +165,25 @@ func (n Notation) readTime(word string, f Field) (writtenTime, error) {
 	if len(readings) != 1 || contradicts {
 		return writtenTime{}, n.unreadable(word, f)
 	}
+	if readings[0].isCount && n.HasCounts != nil {
+		n.HasCounts[f.Name] = true
+	}
 	return readings[0], nil
+}
+
+// isSeconds reports whether a word is a Unix time in seconds. A word such as 2026013115 may be a date with an hour. In
+// a column of milliseconds, a small number may be a date in 1970.
+func (n Notation) isSeconds(word string, f Field) bool {
+	m := countText.FindStringSubmatch(word)
+	takesSeconds := f.Time.Kind != typed.Date && !f.Time.Unchecked && !n.HasCounts[f.Name]
+	if m == nil || !takesSeconds || word[0] == '0' {
+		return false
+	}
+	if _, err := time.Parse("2006010215", word); err == nil && compactStart.MatchString(word) {
+		return false
+	}
+	count, err := strconv.ParseInt(m[1], 10, 64)
+	return err == nil && units.IsUnixSeconds(count)
 }
 
 // likelyFormats includes the field's unit only if the size of the number suggests that unit.

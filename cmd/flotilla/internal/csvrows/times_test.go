@@ -32,6 +32,7 @@ func TestTimes(t *testing.T) {
 			"202601311504": "ambiguous", "20260231150405": "ambiguous", "1/2/2026": "ambiguous", "46053": "spreadsheet",
 			"2026-02-30": "known form", "0000-00-00": "known form", "2026-01-31 24:00": "known form",
 			"2026-01-31 15:04 CST": "known form", "31012026150405": "%d%m%Y%H%M%S", "01312026150405": "%m%d%Y%H%M%S",
+			"1769871845": usual, "2026-01-31 15:04:05Z": usual, "2026013115": "ambiguous",
 			"20120120150405": `"2012-01-20T15:04:05Z"`, "32503680000000": `"3000-01-01T00:00:00Z"`,
 		}},
 		{millis, "UTC", []string{"%Y%m%d%H%M"}, map[string]string{

@@ -2,6 +2,7 @@ package recordcmd
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -14,8 +15,8 @@ import (
 	"github.com/flotilla-log/flotilla/proto/replay"
 )
 
-const importHelp = `With --json, each line is a record as 'flotilla consume -o json' prints it. Its key, value, headers
-and timestamp are stored exactly, and --keep-partitions also keeps its partition. Lines may then have 32MiB.`
+const importHelp = `With --json, each line is a record from 'flotilla consume -o json', 'kcat -J' or the HTTP API. Its key,
+value, headers and timestamp are stored exactly. Lines may then have 32MiB.`
 
 // exportedLineBytesMax replaces the default of --max-line-bytes, because JSON takes up to six bytes for one.
 const exportedLineBytesMax = 32 << 20
@@ -50,16 +51,20 @@ func (o *ProduceOptions) prepareImport(fs *pflag.FlagSet) error {
 	return nil
 }
 
-// importSource makes a record of each line of an export.
+// importSource reads the records of an export.
 type importSource struct {
-	options    *ProduceOptions
-	topic      string
-	partitions int32
-	settings   map[string]string
+	options   *ProduceOptions
+	settings  map[string]string
+	placement *keyPlacement
+	decode    decodeFunc
 
-	lines      source
-	headers    []client.Header // of --header
+	pieces     *pieceReader
+	current    piece
+	list       []json.RawMessage // the records of current, if it is a list
+	taken      int               // of list
+	headers    []client.Header   // of --header
 	timestamps timestampParser
+	warned     map[string]bool // by format
 }
 
 func (s *importSource) open(in io.Reader, warnings io.Writer) (_ source, err error) {
@@ -71,31 +76,66 @@ func (s *importSource) open(in io.Reader, warnings io.Writer) (_ source, err err
 	} else {
 		s.timestamps = newTimestampParser(s.settings)
 	}
-	s.timestamps.warnings = warnings
-	s.lines, err = s.options.lineOpener(s.toRecord)(in, warnings)
+	s.warned = map[string]bool{}
+	s.pieces, err = s.options.openPieces(in, warnings)
 	return s, err
 }
 
-// next warns once if the topic will not keep a record that old.
 func (s *importSource) next() (entry, error) {
-	e, err := s.lines.next()
-	limit := &s.timestamps
-	if e.record == nil || limit.setting == "" {
-		return e, err
+	for s.taken == len(s.list) {
+		p, err := s.pieces.next()
+		if err != nil {
+			return entry{line: p.line, err: err}, finalError(err)
+		}
+		s.current = p
+		r, err := s.toRecord(p.text)
+		s.list, s.taken = nil, 0
+		if err != nil {
+			s.list = recordList(p.text)
+		}
+		if s.list == nil {
+			return entry{line: p.line, more: p.more, record: r, err: err}, nil
+		}
 	}
-	if ms := e.record.Timestamp.UnixMilli(); ms >= 0 && time.Now().UnixMilli()-ms > limit.ageMsMax {
-		cli.Printf(limit.warnings, "warning: line %d: the timestamp is older than the topic's %s, so the record may be "+
-			"removed at once: raise that setting\n", e.line, limit.setting)
-		limit.setting = ""
+	r, err := s.toRecord(s.list[s.taken])
+	s.taken++
+	if err != nil {
+		err = fmt.Errorf("record %d: %w", s.taken, err)
 	}
-	return e, err
+	return entry{line: s.current.line, more: s.current.more || s.taken < len(s.list), record: r, err: err}, nil
+}
+
+// recordList returns the elements of an array, or the records of a response of the HTTP API, or else nil.
+func recordList(text []byte) []json.RawMessage {
+	var page struct {
+		Records []json.RawMessage
+		Value   json.RawMessage // only a record has one
+	}
+	into := any(&page)
+	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("[")) {
+		into = &page.Records
+	}
+	if err := json.Unmarshal(text, into); err != nil || page.Value != nil {
+		return nil
+	}
+	return page.Records
+}
+
+// warnf prints each kind of warning once.
+func (s *importSource) warnf(format string, args ...any) {
+	if !s.warned[format] {
+		s.warned[format] = true
+		cli.Printf(s.pieces.warnings, "warning: line %d: %s\n", s.current.line, fmt.Sprintf(format, args...))
+	}
 }
 
 func (s *importSource) toRecord(line []byte) (*client.Record, error) {
-	if len(bytes.TrimSpace(line)) == 0 {
+	if len(trimBlank(bytes.TrimSpace(line))) == 0 {
 		return nil, errBlankLine
 	}
-	r, partition, err := replay.ParseJSON(line, time.Now().UnixMilli())
+	nowMs := time.Now().UnixMilli()
+	in, err := replay.Parse(line, nowMs)
+	topic, partition := s.placement.topic.Topic, in.Partition
 	switch {
 	case err != nil && shapeError(line) != nil:
 		return nil, shapeError(line)
@@ -105,19 +145,36 @@ func (s *importSource) toRecord(line []byte) (*client.Record, error) {
 		partition = s.options.Partition
 	case partition < 0:
 		return nil, errors.New("the record names no partition: omit --keep-partitions")
-	case partition >= s.partitions:
-		return nil, fmt.Errorf("topic %s has no partition %d: add partitions, or omit --keep-partitions",
-			s.topic, partition)
+	case int(partition) >= len(s.placement.topic.Partitions):
+		return nil, fmt.Errorf("topic %s has no partition %d: add partitions, or omit --keep-partitions", topic, partition)
 	}
-	return &client.Record{Topic: s.topic, Partition: partition, Timestamp: time.UnixMilli(r.Timestamp), Key: r.Key,
-		Value: r.Value, Headers: append(r.Headers, s.headers...)}, nil
+	r := &client.Record{Topic: topic, Partition: partition, Timestamp: time.UnixMilli(in.Record.Timestamp),
+		Key: in.Record.Key, Value: in.Record.Value, Headers: append(in.Record.Headers, s.headers...)}
+	if err := s.checkDecoded(r, &in); err != nil {
+		return nil, err
+	}
+	s.warnAbout(&in, nowMs)
+	return r, nil
+}
+
+func (s *importSource) warnAbout(in *replay.Imported, nowMs int64) {
+	if in.TimeWarning != "" {
+		s.warnf("the timestamp %s", in.TimeWarning)
+	}
+	if ms, limit := in.Record.Timestamp, &s.timestamps; limit.setting != "" && ms >= 0 && nowMs-ms > limit.ageMsMax {
+		s.warnf("the timestamp is older than the topic's %s, so the record may be removed at once: raise that setting",
+			limit.setting)
+	}
+	if moved := s.placement.moveWarning(in); moved != "" {
+		s.warnf("%s: use --keep-partitions or --partitioner", moved)
+	}
 }
 
 // warnAboutExport tells a user who has forgotten --json that the first line looks like an export.
 func warnAboutExport(warnings io.Writer, toRecord makeRecord) makeRecord {
 	first := true
 	return func(line []byte) (*client.Record, error) {
-		if first && bytes.Contains(line, []byte(`"timestampMs":`)) {
+		if first && (bytes.Contains(line, []byte(`"timestampMs":`)) || bytes.Contains(line, []byte(`"tstype":`))) {
 			if _, partition, err := replay.ParseJSON(line, 0); err == nil && partition >= 0 {
 				cli.Printf(warnings, "warning: each line becomes a value: to import records, use 'flotilla produce --json'\n")
 			}

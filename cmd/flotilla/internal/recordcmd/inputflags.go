@@ -21,16 +21,17 @@ type csvOptions struct {
 	headerLine                              int
 	columns, quoting, timeZone              string
 	nulls, timeFormats                      []string
+	padRows                                 bool
 }
 
 func (o *csvOptions) isSet() bool {
 	text := cmp.Or(o.delimiter, o.decimalMark, o.timestampColumn, o.columns, o.quoting, o.timeZone)
-	return text != "" || o.headerLine != 0 || len(o.nulls)+len(o.timeFormats) > 0
+	return text != "" || o.headerLine != 0 || o.padRows || len(o.nulls)+len(o.timeFormats) > 0
 }
 
 // layout parses the flags that say how the file is divided into cells.
 func (o *csvOptions) layout() (l csvrows.Options, err error) {
-	l.HeaderLine, l.Quoting = o.headerLine, o.quoting
+	l.HeaderLine, l.Quoting, l.PadRows = o.headerLine, o.quoting, o.padRows
 	if !slices.Contains([]string{"", csvrows.QuotingDouble, csvrows.QuotingNone, csvrows.QuotingBackslash}, o.quoting) {
 		return l, cli.UsageErrorf("--quoting %q: use double, none or backslash", o.quoting)
 	}
@@ -47,6 +48,7 @@ func (o *csvOptions) layout() (l csvrows.Options, err error) {
 // notation parses the flags that say what a cell means.
 func (o *csvOptions) notation() (n csvrows.Notation, err error) {
 	n.DecimalMark, n.Nulls, n.Escaped = o.decimalMark, o.nulls, o.quoting == csvrows.QuotingBackslash
+	n.HasCounts = map[string]bool{}
 	if n.Zone, err = csvrows.ParseZone(o.timeZone); err != nil {
 		return n, cli.UsageErrorf("--time-zone %q: use UTC, a name such as Europe/Berlin, or +01:00", o.timeZone)
 	}
@@ -78,6 +80,7 @@ func (o *ProduceOptions) InputFlags() *pflag.FlagSet {
 	fs.StringVar(&o.encoding, "encoding", "", "convert the input from this encoding, such as windows-1252")
 	fs.StringVar(&o.csv.columns, "columns", "", "with --csv: names, as a,b, if there is no header, or for --header-line")
 	fs.StringVar(&o.csv.quoting, "quoting", "", "with --csv: double, none or backslash; empty: detect it")
+	fs.BoolVar(&o.csv.padRows, "pad-rows", false, "with --csv: fill short rows with empty cells")
 	fs.StringArrayVar(&o.csv.nulls, "null", nil, "with --csv: a cell that means null; may be repeated")
 	fs.StringArrayVar(&o.csv.timeFormats, "time-format", nil,
 		"with --csv: [COLUMN=]FORMAT, such as %d/%m/%Y or unix-s; may be repeated")
@@ -99,7 +102,7 @@ func (o *ProduceOptions) validateInput() error {
 	switch {
 	case !o.isCSV && (o.csv.isSet() || o.key.column != ""):
 		return cli.UsageErrorf("--key-column, --timestamp-column, --delimiter, --header-line, --columns, --quoting, " +
-			"--null, --time-format, --time-zone and --decimal-mark need --csv")
+			"--pad-rows, --null, --time-format, --time-zone and --decimal-mark need --csv")
 	case !o.isCSV:
 		return nil
 	case o.key.jsonField != "" || o.key.separator != "" || o.key.regex != "":

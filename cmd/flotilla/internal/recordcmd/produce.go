@@ -20,6 +20,7 @@ import (
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/proto/replay"
 )
 
 type ProduceOptions struct {
@@ -30,6 +31,7 @@ type ProduceOptions struct {
 	emptyAsNull     bool
 	Headers         []string
 	Partition       int32
+	partitioner     string // empty for queue send, which has no such flag
 	Compression     string
 	Linger          time.Duration
 	Batch           cli.ByteSize
@@ -67,6 +69,7 @@ const bufferBytes = 64 << 20
 const flushTimeout = 5 * time.Second
 
 const produceLong = `Produce one record per line of standard input or a file. gzip input is decompressed automatically.
+Input that begins with indented JSON gives one record per object or array element.
 
 Records have no key without --key, --key-json, --key-separator or --key-regex. The value is the
 line without its line ending (LF or CRLF); with --key-separator, it is the text after the separator.
@@ -141,7 +144,9 @@ func ProduceCommand(a *cli.App) *cobra.Command {
 	fs.BoolVar(&o.emptyAsNull, "empty-as-null", false, "produce empty values as null (tombstones)")
 	fs.StringArrayVarP(&o.Headers, "header", "H", nil, "add a header NAME=VALUE to every record; may be repeated")
 	fs.Int32VarP(&o.Partition, "partition", "p", -1,
-		"target partition; -1: hash the key as Kafka does, and spread records without a key")
+		"target partition; -1: hash the key, and spread records without a key")
+	fs.StringVar(&o.partitioner, "partitioner", partitionerAuto,
+		"hash for keys: murmur2 (Java), crc32 (librdkafka) or fnv1a (Sarama); auto: the key index's, or murmur2")
 	fs.StringVarP(&o.Compression, "compression", "z", compressionAuto,
 		"none, gzip, snappy, lz4 or zstd; auto: lz4 for batches that it makes smaller by a third")
 	fs.DurationVar(&o.Linger, "linger", client.DefaultLinger, LingerHelp)
@@ -264,6 +269,9 @@ func (o *ProduceOptions) producerOptions(compression record.Compression) []clien
 	if o.Partition >= 0 || o.imports.keepPartitions {
 		opts = append(opts, client.WithPartitioner(client.Manual()))
 	}
+	if o.namesHash() {
+		opts = append(opts, client.WithPartitioner(byHash(o.partitioner)))
+	}
 	return opts
 }
 
@@ -280,7 +288,7 @@ func (o *ProduceOptions) validate() error {
 	case o.FromLine < 1:
 		return cli.UsageErrorf("--from-line is %d: the first line is 1", o.FromLine)
 	}
-	return cmp.Or(o.validateInput(), o.validateCondition())
+	return cmp.Or(o.validateInput(), o.validateCondition(), o.validatePartitioner())
 }
 
 func RunProduce(ctx context.Context, a *cli.App, topic string, o ProduceOptions) error {
@@ -315,7 +323,12 @@ func RunProduce(ctx context.Context, a *cli.App, topic string, o ProduceOptions)
 			return cli.WithCode(cli.ExitNotFound, fmt.Errorf("topic %s has no partition %d: it has %s", topic, o.Partition,
 				cli.Count(int(n), "partition")))
 		}
-		settings, err := topicSettings(ctx, c, topic)
+		description, err := c.Admin().DescribeTopic(ctx, topic)
+		if err != nil {
+			return err
+		}
+		settings := settingsOf(description)
+		placement, err := o.placementIn(description, settings)
 		if err != nil {
 			return err
 		}
@@ -328,7 +341,8 @@ func RunProduce(ctx context.Context, a *cli.App, topic string, o ProduceOptions)
 			return err
 		}
 		if o.imports.enabled {
-			open = (&importSource{options: &o, topic: topic, partitions: n, settings: settings}).open
+			open = (&importSource{options: &o, settings: settings, placement: placement,
+				decode: newDecodeFunc(ctx, c.Admin())}).open
 		}
 		if o.ifLast.text != "" {
 			return produceIf(ctx, a, keysOf(c, topic, o.Partition), o,
@@ -339,11 +353,14 @@ func RunProduce(ctx context.Context, a *cli.App, topic string, o ProduceOptions)
 			return cli.WithCode(cli.ExitUsage, err)
 		}
 		bar := a.NewProgress()
+		startCheck, finishCheck := placement.watch(ctx, c.Admin(), bar)
 		run := &produceRun{
 			producer: p, openSource: open, skip: o.OnError == onErrorSkip, stderr: bar, fromLine: o.FromLine,
 			checkSize: func(r *client.Record) error { return checkSize(r, maxBytes, compression) },
+			sawKey:    startCheck, oversized: o.newCompressingSender(c),
 		}
 		err = run.run(ctx, withProgress(a, o, bar, in, size))
+		finishCheck()
 		bar.Stop()
 		return finishProduce(a, topic, run, err)
 	})
@@ -373,13 +390,12 @@ func (o *ProduceOptions) opener(
 	return rows.open, nil
 }
 
-func topicSettings(ctx context.Context, c *client.Client, topic string) (map[string]string, error) {
-	t, err := c.Admin().DescribeTopic(ctx, topic)
+func settingsOf(t client.TopicDescription) map[string]string {
 	settings := map[string]string{}
 	for _, s := range t.Settings {
 		settings[s.Key] = s.Value
 	}
-	return settings, err
+	return settings
 }
 
 // maxMessageBytes returns the largest batch that the topic takes.
@@ -403,7 +419,7 @@ func checkSize(r *client.Record, maxBytes int, c record.Compression) error {
 	}
 	batch, err := b.Build()
 	if err == nil && len(batch) > maxBytes {
-		err = fmt.Errorf("the record needs %d bytes, and the topic allows %d (max.message.bytes)", len(batch), maxBytes)
+		err = &oversizedError{size: len(batch), sizeMax: maxBytes, fitsWith: replay.CompressionToFit(encodable, maxBytes)}
 	}
 	return err
 }

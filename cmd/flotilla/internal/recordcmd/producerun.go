@@ -11,6 +11,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
+	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // produceRun feeds lines to a producer and keeps account of them. The producer calls back on goroutines of its own; mu
@@ -22,6 +23,8 @@ type produceRun struct {
 	skip       bool // go on after a rejected line
 	stderr     io.Writer
 	fromLine   int
+	sawKey     func()
+	oversized  *compressingSender // nil if oversized records are rejected; taking guards it
 
 	started time.Time
 	elapsed time.Duration
@@ -42,6 +45,9 @@ type produceRun struct {
 	// them.
 	open    []sentLine
 	settled int
+	// settledLine is the last line that has left open, and settledStored counts its stored records.
+	settledLine   int
+	settledStored int64
 	// next is the line after the last one that was dealt with; fromLine at first, 0 when the whole input was read.
 	next int
 }
@@ -74,10 +80,11 @@ func (r *produceRun) run(ctx context.Context, in io.Reader) error {
 	select {
 	case err = <-fed:
 	case <-r.wake:
-		r.taking.Lock()
-		defer r.taking.Unlock()
 	case <-ctx.Done():
+		r.stopped.Store(true)
 	}
+	r.taking.Lock()
+	defer r.taking.Unlock()
 	flushCtx := ctx
 	if ctx.Err() != nil {
 		var cancel context.CancelFunc
@@ -85,6 +92,9 @@ func (r *produceRun) run(ctx context.Context, in io.Reader) error {
 		defer cancel()
 	}
 	closeErr := r.producer.Close(flushCtx)
+	if r.oversized != nil {
+		r.oversized.close(flushCtx)
+	}
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -116,7 +126,7 @@ func (r *produceRun) feed(ctx context.Context, in io.Reader) error {
 		if e.err == nil {
 			e.err = r.checkSize(e.record)
 		}
-		if err := r.take(ctx, e.line, e.record, e.err); err != nil {
+		if err := r.take(ctx, e); err != nil {
 			return err
 		}
 	}
@@ -125,18 +135,44 @@ func (r *produceRun) feed(ctx context.Context, in io.Reader) error {
 
 // take produces the record of a line, or rejects the line for the reason given. It does neither if an earlier line has
 // failed while this one was waited for.
-func (r *produceRun) take(ctx context.Context, number int, rec *client.Record, why error) error {
+func (r *produceRun) take(ctx context.Context, e entry) error {
 	r.taking.Lock()
 	defer r.taking.Unlock()
 	if r.stopped.Load() {
 		return nil
 	}
-	if why != nil {
-		return r.noRecord(number, why)
+	if e.more {
+		defer r.resumeAt(e.line)
 	}
-	n := r.send(number)
-	r.producer.ProduceAsync(ctx, rec, func(rec *client.Record, err error) { r.delivered(n, rec, err) })
+	if e.record != nil && len(e.record.Key) > 0 {
+		r.sawKey()
+	}
+	large, isLarge := errors.AsType[*oversizedError](e.err)
+	switch {
+	case e.err == nil:
+		r.producer.ProduceAsync(ctx, e.record, r.callback(e.line))
+	case isLarge && large.fitsWith != record.None && r.oversized != nil:
+		_ = r.producer.Flush(ctx) // to keep the order; a record that fails stops the run
+		if ctx.Err() == nil && !r.stopped.Load() {
+			r.oversized.send(ctx, e.record, large.fitsWith, r.callback(e.line))
+		}
+	default:
+		return r.noRecord(e.line, e.err)
+	}
 	return nil
+}
+
+// callback notes a record that is about to be sent, and returns the function that takes its outcome.
+func (r *produceRun) callback(line int) func(*client.Record, error) {
+	n := r.send(line)
+	return func(rec *client.Record, err error) { r.delivered(n, rec, err) }
+}
+
+// resumeAt notes that a line has further records.
+func (r *produceRun) resumeAt(line int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.next = line
 }
 
 // stop ends the run, also while the input is silent.
@@ -226,6 +262,12 @@ func (r *produceRun) delivered(n int, rec *client.Record, err error) {
 		r.stop()
 	}
 	for len(r.open) > 0 && r.open[0].state >= lineRejected {
+		if r.open[0].number != r.settledLine {
+			r.settledLine, r.settledStored = r.open[0].number, 0
+		}
+		if r.open[0].state == lineStored {
+			r.settledStored++
+		}
 		r.open = r.open[1:]
 		r.settled++
 	}
@@ -251,6 +293,9 @@ func (r *produceRun) summary(topic string) ProduceSummary {
 	}
 	if len(r.open) > 0 {
 		s.NextLine = r.open[0].number
+	}
+	if s.NextLine == r.settledLine {
+		s.StoredBeyond = r.settledStored
 	}
 	for _, sent := range r.open {
 		switch sent.state {
