@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 )
 
 // probeBytesMax is how much valid JSON proves that the input is a document.
@@ -120,14 +121,17 @@ const ctrlZ = "\x1a"
 
 func trimBlank(line []byte) []byte { return bytes.Trim(line, " \t\r"+ctrlZ) }
 
-// peekText returns the next line, and leaves it unread. With skipBlank, it looks past blank lines without waiting.
-func peekText(lines *lookahead, skipBlank bool) []byte {
+// preamble matches what people leave above JSON: a blank line, a comment or a Markdown fence.
+var preamble = regexp.MustCompile("^($|//|/\\*|```)")
+
+// peekText returns the next line, and leaves it unread. With skipPreamble, it looks past such lines without waiting.
+func peekText(lines *lookahead, skipPreamble bool) []byte {
 	lines.mark()
 	defer lines.rewind()
 	for {
 		line, err := lines.next()
 		line = trimBlank(line)
-		looksFurther := skipBlank && len(line) == 0 && lines.ready()
+		looksFurther := skipPreamble && preamble.Match(line) && lines.ready()
 		if err != nil || !looksFurther {
 			return bytes.Clone(line)
 		}

@@ -51,7 +51,7 @@ func TestPieces(t *testing.T) {
 	}
 	for input, want := range map[string]string{
 		"[\n{},\n]\n": "invalid character ']'", "[\n{},\n{}\n": "unexpected EOF", "{\n},\n{\n}": "invalid character ','",
-		"{\n" + strings.Repeat("\"a\":1,\n", 99): "--max-line-bytes",
+		"{\n" + strings.Repeat("\"a\":1,\n", 99): "--max-line-bytes", "// note\n{\n}\n": "invalid character '/'",
 	} {
 		var got strings.Builder
 		writePieces(&got, strings.NewReader(input), "a.json")
