@@ -15,8 +15,8 @@ import (
 	"github.com/flotilla-log/flotilla/proto/replay"
 )
 
-const importHelp = `With --json, each line is a record from 'flotilla consume -o json', 'kcat -J' or the HTTP API. Its key,
-value, headers and timestamp are stored exactly. Lines may then have 32MiB.`
+const importHelp = `With --json, each line is a record from 'flotilla consume -o json', 'kcat -J' or the HTTP API.
+Its key, value, headers and timestamp are stored exactly. Lines may then have 32MiB.`
 
 // exportedLineBytesMax replaces the default of --max-line-bytes, because JSON takes up to six bytes for one.
 const exportedLineBytesMax = 32 << 20
