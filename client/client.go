@@ -29,6 +29,7 @@ type Client struct {
 	settler settler
 
 	explainer explainer
+	lookups   lookupOutcome
 
 	keyProducers sync.Map // *keyProducers by TopicPartition
 
@@ -257,7 +258,7 @@ func (c *Client) callLeader(
 	for attempt := 0; ; attempt++ {
 		n, err := c.partitions(ctx, tp.Topic)
 		if err != nil {
-			return giveUp(op, ctx, err, last)
+			return giveUp(op, ctx, err, last, c.lookups.failure())
 		}
 		if tp.Partition < 0 || tp.Partition >= n {
 			last = noSuchPartition(op, tp, n)

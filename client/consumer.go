@@ -34,6 +34,8 @@ type Consumer struct {
 	wake   chan struct{} // capacity 1: drive has something to do
 	notify chan struct{} // capacity 1: Poll may find something
 
+	created time.Time
+
 	pollMu sync.Mutex // held by the Poll that decodes
 
 	mu      sync.Mutex
@@ -112,8 +114,8 @@ func (c *Client) NewConsumer(opts ...ConsumerOption) (*Consumer, error) {
 func (c *Client) newConsumer(cfg consumerConfig) *Consumer {
 	k := &Consumer{
 		client: c, cfg: cfg, lookup: semaphore.NewWeighted(lookupsMax), wake: make(chan struct{}, 1),
-		notify: make(chan struct{}, 1),
-		parts:  make(map[TopicPartition]*fetchState), topics: make(map[string]int32), streams: make(map[string]*fetchStream),
+		notify: make(chan struct{}, 1), created: time.Now(),
+		parts: make(map[TopicPartition]*fetchState), topics: make(map[string]int32), streams: make(map[string]*fetchStream),
 	}
 	k.ctx, k.cancel = context.WithCancel(c.ctx)
 	k.wg.Go(k.drive)

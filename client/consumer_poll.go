@@ -15,8 +15,13 @@ import (
 // An error with a Topic concerns that partition; it is reported once, and Poll may be called again for the others.
 // CodeOffsetOutOfRange and other errors that are not retriable leave the partition where it is until a Seek.
 // After StopAt, the error is io.EOF when nothing is left to read.
+//
+// When ctx ends, the error is ctx.Err() itself. The exception is a consumer that is at least 2 s old and looks
+// misconfigured: none of its topics exists, or no handshake or login has ever succeeded. The error of a deadline then
+// wraps ctx.Err() and gives the reason.
 func (k *Consumer) Poll(ctx context.Context) ([]*Record, error) {
-	return k.poll(ctx, nil, func() ([]*Record, error) { return k.gather(k.cfg.maxPoll) })
+	rs, err := k.poll(ctx, nil, func() ([]*Record, error) { return k.gather(k.cfg.maxPoll) })
+	return rs, k.pollError(err, k.unreadTopics)
 }
 
 // poll is Poll that also returns, with nothing, when interrupt has something to receive.

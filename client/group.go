@@ -117,14 +117,16 @@ func (c *Client) NewGroupConsumer(group string, topics []string, opts ...GroupOp
 // each partition, at most as many as WithMaxPollRecords says. Callbacks run inside it.
 //
 // An error with a Topic concerns that partition, as with Consumer.Poll. Errors of the membership that no retry will
-// mend (CodeFencedInstance, CodeInconsistentProtocol) are returned from every Poll.
+// mend (CodeFencedInstance, CodeInconsistentProtocol) are returned from every Poll. When ctx ends, the error is as
+// with Consumer.Poll.
 func (g *GroupConsumer) Poll(ctx context.Context) ([]*Record, error) {
 	if err := g.lockPoll(); err != nil {
 		return nil, err
 	}
 	defer g.pollMu.Unlock()
 	g.settle()
-	return g.poll(ctx, g.gather)
+	rs, err := g.poll(ctx, g.gather)
+	return rs, g.consumer.pollError(err, func() []string { return g.topics })
 }
 
 // lockPoll takes pollMu, unless Consume is running.

@@ -34,6 +34,7 @@ func (g *GroupConsumer) run() {
 
 // round is one generation, from the join to the wish to rejoin.
 func (g *GroupConsumer) round() error {
+	g.checkTopics()
 	if !g.cooperative() {
 		g.revokeAll()
 	}
@@ -379,6 +380,7 @@ func (g *GroupConsumer) heartbeats(until <-chan struct{}) error {
 		case <-g.beat:
 		case <-beat.C:
 		}
+		g.checkTopics()
 		rebalance, err := g.heartbeat(g.cfg.sessionTimeout / 3)
 		switch {
 		case err == nil:

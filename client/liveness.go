@@ -36,6 +36,7 @@ type activity struct {
 	addr      string
 	waiting   atomic.Int64 // open calls and streams
 	heard     atomic.Bool  // the broker has answered since the watcher last looked
+	answered  atomic.Bool  // the broker has ever answered
 	abandoned atomic.Bool  // the watcher has closed the connection
 }
 
@@ -71,9 +72,14 @@ func (a *activity) observe(err error) error {
 		if a.abandoned.Load() {
 			return status.Errorf(codes.Unavailable, "the broker at %s has stopped responding", a.addr)
 		}
+		if st := status.Convert(err); !a.answered.Load() && len(st.Details()) == 0 && handshakeFailed(st.Message()) {
+			return status.Errorf(st.Code(), "%s; check the TLS settings, and that %s is a gRPC port (7070 by default)",
+				st.Message(), a.addr)
+		}
 	case codes.DeadlineExceeded:
 	default:
 		a.heard.Store(true)
+		a.answered.Store(true)
 	}
 	return err
 }

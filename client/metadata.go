@@ -82,8 +82,8 @@ func (c *Client) WatchMetadata(ctx context.Context, topics ...string) iter.Seq2[
 			if got {
 				attempt = 0
 			}
-			if err := c.pause(ctx, attempt); err != nil {
-				yield(Metadata{}, giveUp("WatchMetadata", ctx, err))
+			if ended := c.pause(ctx, attempt); ended != nil {
+				yield(Metadata{}, withReason(giveUp("WatchMetadata", ctx, ended), err))
 				return
 			}
 		}
@@ -119,11 +119,12 @@ func (c *Client) watchOnce(
 func (c *Client) fetchMetadata(ctx context.Context, topics []string) (*pb.Metadata, error) {
 	var m *pb.Metadata
 	try := metadataTry
-	err := c.callAny(ctx, "GetMetadata", func(ctx context.Context, cn *conn) (err error) {
-		ctx, cancel := context.WithTimeout(ctx, try)
+	err := c.callAny(ctx, "GetMetadata", func(attempt context.Context, cn *conn) (err error) {
+		attempt, cancel := context.WithTimeout(attempt, try)
 		defer cancel()
 		try = min(2*try, c.cfg.requestTimeout)
-		m, err = cn.cluster.GetMetadata(ctx, &pb.GetMetadataRequest{Topics: topics})
+		m, err = cn.cluster.GetMetadata(attempt, &pb.GetMetadataRequest{Topics: topics})
+		c.lookups.note(toError(ctx, "GetMetadata", err))
 		return err
 	})
 	if err == nil {
@@ -176,7 +177,8 @@ func (c *Client) partitions(ctx context.Context, topic string) (int32, error) {
 			case c.meta.unknown(topic):
 				return 0, noSuchTopic(topic)
 			case ctx.Err() != nil:
-				return 0, fmt.Errorf("looking up topic %s: no broker has current metadata: %w", topic, context.Cause(ctx))
+				err := fmt.Errorf("looking up topic %s: no broker has current metadata: %w", topic, context.Cause(ctx))
+				return 0, withReason(err, c.lookups.failure())
 			}
 			wait, cancel = context.WithCancel(ctx) // no broker has answered yet: the call's own limit counts
 			defer cancel()

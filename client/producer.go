@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,31 +85,38 @@ func (c *Client) NewProducer(opts ...ProducerOption) (*Producer, error) {
 // It does not linger. If ctx ends before, the records may still be stored, and must not be touched until Flush or Close
 // has returned.
 func (p *Producer) Produce(ctx context.Context, records ...*Record) error {
-	errs := make([]error, len(records))
-	var wg sync.WaitGroup
-	wg.Add(len(records))
+	if len(records) == 0 {
+		return nil
+	}
+	var mu sync.Mutex
+	errs, pending := make([]error, len(records)), len(records)
+	all := make(chan struct{})
 	for i, r := range records {
 		p.produce(ctx, r, true, func(_ *Record, err error) {
+			mu.Lock()
+			defer mu.Unlock()
 			errs[i] = err
-			wg.Done()
+			pending--
+			if pending == 0 {
+				close(all)
+			}
 		})
 	}
-	all := make(chan struct{})
-	go func() { // ends with the last callback, which the delivery timeout bounds
-		wg.Wait()
-		close(all)
-	}()
 	select {
 	case <-all:
 	case <-ctx.Done():
-		return fmt.Errorf("waiting for %d records: %w: %w", len(records), ctx.Err(), ErrOutcomeUnknown)
 	}
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
+	mu.Lock()
+	defer mu.Unlock()
+	failed, ended := cmp.Or(errs...), ctx.Err()
+	if pending > 0 {
+		err := fmt.Errorf("waiting for %d records: %w: %w", len(records), ended, ErrOutcomeUnknown)
+		return withReason(err, cmp.Or(failed, p.client.lookups.failure()))
 	}
-	return nil
+	if failed != nil && ended != nil && !errors.Is(failed, ended) {
+		return fmt.Errorf("%w: %w", ended, failed)
+	}
+	return failed
 }
 
 // ProduceAsync hands a record to the producer and calls done, if it is not nil, exactly once, when the record is
@@ -300,7 +308,7 @@ func (p *Producer) Flush(ctx context.Context) error {
 		select {
 		case <-b.whole.done:
 		case <-ctx.Done():
-			return fmt.Errorf("flushing: %w", ctx.Err())
+			return withReason(fmt.Errorf("flushing: %w", ctx.Err()), p.client.lookups.failure())
 		}
 	}
 	return nil
