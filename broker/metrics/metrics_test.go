@@ -136,6 +136,40 @@ func TestObserved(t *testing.T) {
 	}
 }
 
+// failingFetch is a broker whose fetches fail both as a whole and in their partition.
+type failingFetch struct {
+	api.Broker
+	err error
+}
+
+func (b failingFetch) Fetch(context.Context, api.FetchRequest) ([]api.FetchResult, error) {
+	return []api.FetchResult{{Err: b.err}}, b.err
+}
+
+func TestCanceledCallIsNoFailure(t *testing.T) {
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	expired, cancel := context.WithTimeout(t.Context(), 0)
+	defer cancel()
+	for name, tc := range map[string]struct {
+		ctx      context.Context
+		err      error
+		failures int
+	}{
+		"canceled by the caller":     {canceled, api.Errorf(api.CodeRequestTimedOut, "%w", context.Canceled), 0},
+		"canceled inside the broker": {t.Context(), context.Canceled, 2},
+		"failed, and then canceled":  {canceled, api.Errorf(api.CodeStorageError, "disk"), 2},
+		"too slow":                   {expired, context.DeadlineExceeded, 2},
+	} {
+		s := New("test")
+		_, _ = s.Observe(api.Open(failingFetch{err: tc.err}), ListenerKafka)(api.Caller{}).Fetch(tc.ctx, api.FetchRequest{})
+		counted := strings.Contains(served(t, s, Options{})("/metrics"), "flotilla_operation_errors_total{")
+		if refusals := int(s.refusals.Load()); refusals != tc.failures || counted != (tc.failures > 0) {
+			t.Errorf("%s: %d refusals, want %d; counted as an error: %v", name, refusals, tc.failures, counted)
+		}
+	}
+}
+
 // BenchmarkAppend is what counting costs per batch.
 func BenchmarkAppend(b *testing.B) {
 	s := New("test")

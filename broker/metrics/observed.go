@@ -2,6 +2,8 @@ package metrics
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -43,8 +45,8 @@ func (o *observed) After(c *ops.Call) {
 		o.counters.Store(c.Op, counter)
 	}
 	counter.(prometheus.Counter).Inc()
-	o.failed(name, c.Err)
-	c.ItemErrors(func(err error) { o.failed(name, err) })
+	o.failed(c.Context, name, c.Err)
+	c.ItemErrors(func(err error) { o.failed(c.Context, name, err) })
 	switch {
 	case c.Err != nil:
 	case c.Op.Routed != nil:
@@ -84,8 +86,8 @@ func stored(c *ops.Call) (messages, bytes int) {
 	return messages, bytes
 }
 
-func (o *observed) failed(operation string, err error) {
-	if err == nil {
+func (o *observed) failed(ctx context.Context, operation string, err error) {
+	if err == nil || canceledByCaller(ctx, err) {
 		return
 	}
 	if outcome := ops.OwnOutcome(err); outcome != "" {
@@ -97,6 +99,12 @@ func (o *observed) failed(operation string, err error) {
 	if !ordinary(code) {
 		o.set.refusals.Add(1)
 	}
+}
+
+// canceledByCaller reports whether a call has ended only because its caller no longer wants the result, as when a
+// consumer closes during a long poll. A deadline that passes is a failure, because the broker may have been too slow.
+func canceledByCaller(ctx context.Context, err error) bool {
+	return errors.Is(err, context.Canceled) && errors.Is(ctx.Err(), context.Canceled)
 }
 
 // ordinary are the errors by which clients find their way: they come also when nothing is wrong.
