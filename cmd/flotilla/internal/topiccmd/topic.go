@@ -173,7 +173,11 @@ func topicDescribeCommand(a *cli.App) *cobra.Command {
 				if err := view.addStorage(cmd.Context(), admin); err != nil {
 					return err
 				}
-				err = a.Emit(view, func(w io.Writer) { WriteTopic(w, view) })
+				write := WriteTopic
+				if cli.IsTerminal(a.Stdout) {
+					write = writeTopicBriefly
+				}
+				err = a.Emit(view, func(w io.Writer) { write(w, view) })
 				WarnOfTwoReplicas(a, &t)
 				return err
 			})

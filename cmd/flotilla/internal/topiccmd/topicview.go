@@ -3,6 +3,7 @@ package topiccmd
 import (
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/input"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
@@ -73,9 +74,21 @@ func WriteTopic(w io.Writer, t *TopicJSON) {
 		}
 		settings.Row(s.Key, input.ShownSetting(s.Key, s.Value), origin)
 	}
-	settings.Write(w)
+	if len(t.Settings) > 0 {
+		settings.Write(w)
+	}
 	writePartitions(w, t.Partitions)
 	writeTopicStorage(w, t.topicStorageJSON)
+}
+
+// writeTopicBriefly is WriteTopic for a terminal, where the default settings would fill the screen.
+func writeTopicBriefly(w io.Writer, t *TopicJSON) {
+	brief := *t
+	brief.Settings = slices.DeleteFunc(slices.Clone(t.Settings), func(s settingJSON) bool { return s.Default })
+	WriteTopic(w, &brief)
+	if omitted := len(t.Settings) - len(brief.Settings); omitted > 0 {
+		fmt.Fprintf(w, "%s not shown: add '| more' or '-o json'\n", cli.Count(omitted, "default setting"))
+	}
 }
 
 func writePartitions(w io.Writer, partitions []partitionJSON) {
