@@ -91,7 +91,11 @@ func testTraceOfQueue(s suite) {
 	s.ok(s.b.SettleMessages(s.Context(), ref,
 		[]api.Settlement{{Token: got[1].Token, Verb: api.SettleReject, Reason: "unreadable"}}))
 
-	dead := s.awaitTrace("fates", 1, "", "fates dead-lettered", "fates-picky filtered").Readers[0].DeadLetter
+	rejected := s.awaitTrace("fates", 1, "", "fates dead-lettered", "fates-picky filtered").Readers[0]
+	if rejected.Deliveries != 1 {
+		s.Errorf("the rejected message has %d deliveries, want 1", rejected.Deliveries)
+	}
+	dead := rejected.DeadLetter
 	want := client.TracedDeadLetter{TopicPartition: client.TopicPartition{Topic: "fates.dead"}, Cause: "unreadable"}
 	if dead == nil || *dead != want {
 		s.Errorf("the dead letter is %+v, want %+v", dead, want)

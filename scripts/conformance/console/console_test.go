@@ -441,7 +441,7 @@ func (p *tab) deletion(c *cluster) {
 	p.click("orders")
 	p.click("Delete")
 	p.click("Preview")
-	p.sees("Deletes topic orders permanently: 12 records")
+	p.sees("Deletes topic orders permanently: at most 12 records")
 	p.click("Delete topic")
 	c.topic("orders", "is gone", func(d kadm.TopicDetail) bool { return d.Err != nil })
 }

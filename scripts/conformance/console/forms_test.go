@@ -22,6 +22,7 @@ func TestForms(t *testing.T) {
 		{"queues", (*tab).queueForms}, {"resets", (*tab).resetForms}, {"schemas", (*tab).schemaForm},
 		{"keys and seconds", (*tab).keysAndSeconds},
 		{"mirrors", (*tab).mirrorForms}, {"questions", (*tab).questionForms}, {"replay", (*tab).replayForms},
+		{"figures", (*tab).figures},
 	} {
 		t.Run(part.name, func(t *testing.T) {
 			p.t, c.t = t, t

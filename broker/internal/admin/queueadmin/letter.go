@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -36,6 +37,23 @@ func Reason(d *api.Delivery) string {
 		reason, _ = d.Header(api.ShareDeadHeaders + "message")
 	}
 	return string(reason)
+}
+
+// SourceDeliveries returns how often a dead letter claims to have been delivered by its source queue, or 0 if it does
+// not say. A dead-letter exchange records no such count.
+func SourceDeliveries(d *api.Delivery) int {
+	if amqpLetter(d) != nil {
+		return 0
+	}
+	text, found := d.Header(api.DeadHeaders + "deliveries")
+	if !found {
+		text, _ = d.Header(api.ShareDeadHeaders + "delivery.count")
+	}
+	n, err := strconv.ParseUint(string(text), 10, 31)
+	if err != nil {
+		return 0
+	}
+	return int(n)
 }
 
 // SourceError means that a dead letter may be forged. The caller can add Topic to RedriveRequest.Allowed.

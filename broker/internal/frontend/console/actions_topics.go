@@ -175,8 +175,11 @@ func planDelete(ctx context.Context, b Broker, f form) (plan, error) {
 		return plan{}, err
 	}
 	records, size, _ := addUp(d.Partitions)
-	p := plan{Text: fmt.Sprintf("Deletes topic %s permanently: %s, %s.", d.Name, plural(records, "record"),
-		bytesOf(size)),
+	held := plural(records, "record")
+	if records > 0 {
+		held = "at most " + held
+	}
+	p := plan{Text: fmt.Sprintf("Deletes topic %s permanently: %s, %s.", d.Name, held, bytesOf(size)),
 		Command: command("topic", "delete", d.Name), Pins: form{"id": hex.EncodeToString(d.ID[:])}}
 	series, err := b.History(ctx, api.HistoryRequest{Type: api.ResourceGroup, Points: 1})
 	for _, s := range series {

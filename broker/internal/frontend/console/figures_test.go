@@ -48,7 +48,7 @@ func TestRatesAndSizes(t *testing.T) {
 			"p99<b>4 ms", "requests<b>18/s", "Leaders</dt><dd>3<", "Replicas</dt><dd>7<", "In</dt><dd>5.0 MiB/s",
 			"Out</dt><dd>12 MiB/s", "Out</dt><dd>–", "75 GiB (75%) used, 25 GiB free"},
 		"topics": {`2.0 MiB/s</td><td class="n">6.0 KiB/s</td><td class="n wide">2,000</td><td class="n">8.0 MiB<`},
-		"topic": {"<b>2,000</b> records", "<b>8.0 MiB</b>", "Produced<b>2.0 MiB/s", "produced<b>1,400/s",
+		"topic": {"at most <b>2,000</b> records", "<b>8.0 MiB</b>", "Produced<b>2.0 MiB/s", "produced<b>1,400/s",
 			"Consumed<b>6.0 KiB/s"},
 	} {
 		p := pages[slices.IndexFunc(pages, func(p page) bool { return p.template == name })]

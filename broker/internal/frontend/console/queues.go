@@ -99,6 +99,8 @@ type messageRow struct {
 	HeldMs     int64  // when its consumer got it, or 0
 	Deliveries int
 	Links      messageLinks
+
+	SourceDeliveries int // before it became a dead letter; 0 if there were none, or if that is unknown
 }
 
 const (
@@ -146,7 +148,7 @@ func queuePage(q *request) (any, string, error) {
 		v.Messages = append(v.Messages, messageRow{
 			Partition: m.Partition, Offset: int64(m.Offset), Timestamp: m.Timestamp, Key: key.content(),
 			Value: value.content(),
-			State: stateOf(&m), Deliveries: m.Count, Reason: reason,
+			State: stateOf(&m), Deliveries: m.Count, SourceDeliveries: queueadmin.SourceDeliveries(&m), Reason: reason,
 		})
 		v.Reasons = v.Reasons || reason != ""
 		v.Letters = v.Letters || d.Topic == "" && queueadmin.Source(&m) != ""

@@ -62,7 +62,7 @@ type topicsView struct {
 type topicRow struct {
 	api.TopicSummary
 	In, Out    int64 // bytes/s
-	Records    int64 // by offsets, so it includes those that compaction has removed; -1: some leader does not answer
+	Records    int64 // an upper bound, because it counts offsets; -1: some leader does not answer
 	Size       int64 // bytes
 	Keeps      string
 	Left       string // until the oldest record may go

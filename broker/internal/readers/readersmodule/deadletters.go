@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/admin/queueadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
 	"github.com/flotilla-log/flotilla/broker/internal/readers"
@@ -141,6 +142,7 @@ func (s *search) offer(ctx context.Context, tp api.TopicPartition, r *record.Rec
 		}
 		w.reader.DeadLetter = &readers.DeadLetter{TopicPartition: tp, Offset: r.Offset,
 			Cause: cause[:min(len(cause), causeBytesMax)]}
+		w.reader.Deliveries = queueadmin.SourceDeliveries(&api.Delivery{Record: *r})
 		w.reader.Set(readers.DeadLettered, "")
 		if w.Ambiguous {
 			w.reader.Set(readers.Undetermined, "The message is settled, and a dead letter from its queue has the same "+
