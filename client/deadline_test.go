@@ -41,6 +41,9 @@ func blockingCalls(t *testing.T, c *client.Client, topic string) map[string]func
 		"Append":      func(ctx context.Context) error { return errorOf(p.Append(ctx, topic, 0, []*client.Record{{}})) },
 		"Send":        func(ctx context.Context) error { return c.Queue(topic).Send(ctx, &client.Record{}) },
 		"Latest":      func(ctx context.Context) error { return errorOf(c.Keys(topic).Latest(ctx, []byte("k"))) },
+		"Produce to two topics": func(ctx context.Context) error {
+			return p.Produce(ctx, &client.Record{Topic: "t"}, &client.Record{Topic: topic})
+		},
 		"ListOffsets": func(ctx context.Context) error {
 			return c.Admin().ListOffsets(ctx, map[client.TopicPartition]client.Position{tp: client.Latest()})[tp].Err
 		},
@@ -63,14 +66,18 @@ func TestDeadlineNamesAMissingTopic(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		for name, call := range calls {
 			err := forASecond(call)
-			if !strings.Contains(fmt.Sprint(err), "typo: the topic does not exist") || errors.Is(err, client.ErrOutcomeUnknown) {
+			if !strings.Contains(fmt.Sprint(err), "typo: the topic does not exist") {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
 		for _, name := range []string{"Produce", "group Poll"} {
-			if err := forASecond(calls[name]); !errors.Is(err, context.DeadlineExceeded) {
+			err := forASecond(calls[name])
+			if !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, client.ErrOutcomeUnknown) {
 				t.Errorf("%s: %v", name, err)
 			}
+		}
+		if err := forASecond(calls["Produce to two topics"]); !errors.Is(err, client.ErrOutcomeUnknown) {
+			t.Errorf("one of two records is stored: %v", err)
 		}
 		eventually(t, "WithOnWait names the topic", explained.Load)
 		f.CreateTopic("typo", 1)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -109,7 +110,9 @@ func (p *Producer) Produce(ctx context.Context, records ...*Record) error {
 	mu.Lock()
 	defer mu.Unlock()
 	failed, ended := cmp.Or(errs...), ctx.Err()
-	if pending > 0 {
+	mayBeStored := func(err error) bool { return err == nil || errors.Is(err, ErrOutcomeUnknown) }
+	endedHalfway := ended != nil && failed != nil && slices.ContainsFunc(errs, mayBeStored)
+	if pending > 0 || endedHalfway {
 		err := fmt.Errorf("waiting for %d records: %w: %w", len(records), ended, ErrOutcomeUnknown)
 		return withReason(err, cmp.Or(failed, p.client.lookups.failure()))
 	}
