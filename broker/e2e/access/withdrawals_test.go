@@ -65,6 +65,10 @@ var withdrawals = []withdrawal{
 	{name: "tenant of a password deleted", issue: (*holder).setPassword, inTenant: true},
 	{name: "tenant of a certificate deleted", issue: certificateFor(time.Hour), inTenant: true},
 	{name: "tenant of a token deleted", issue: tokenFor(time.Hour), inTenant: true},
+	{name: "user deleted, without TLS", issue: unencrypted((*holder).setPassword), atOnce: true,
+		withdraw: func(h *holder) { must(h.T, h.admin.DeleteUser(h.ctx, h.own)) }},
+	{name: "tenant of a token deleted, without TLS", issue: unencrypted(tokenFor(time.Hour)), inTenant: true},
+	{name: "password kept, without TLS", issue: unencrypted((*holder).setPassword), kept: true},
 	{name: "password kept", issue: (*holder).setPassword, kept: true},
 	{name: "certificate kept", issue: certificateFor(time.Hour), kept: true},
 	{name: "token kept", issue: tokenFor(time.Hour), kept: true},
@@ -279,6 +283,13 @@ func (h *holder) logInToConsole() {
 	must(h.T, err)
 	must(h.T, resp.Body.Close())
 	h.cookie, _, _ = strings.Cut(resp.Header.Get("Set-Cookie"), ";")
+}
+
+func unencrypted(issue func(*holder)) func(*holder) {
+	return func(h *holder) {
+		h.certificate = nil
+		issue(h)
+	}
 }
 
 func certificateFor(lifetime time.Duration) func(*holder) {
