@@ -44,6 +44,7 @@ func importWarnings(c caller) {
 	const seconds = `{"value":"s","timestamp":1769871845}`
 	c.want("POST "+path+"?partition=1", seconds+`{"value":"s","timestamp":1769871845,"offset":0}`, 200, "Unix seconds")
 	c.want("GET "+path+"?partition=1", "", 200, `"offset":0,"timestamp":1769871845000,`, `"timestamp":1769871845,`)
+	c.want("GET "+path+"?partition=1&time=1769871846", "", 200, `"records":[]`, "Unix seconds")
 	c.want(c.v3("warned"), `{"timestamp":1769871845}`, 200, "2026-01-31T15:04:05.000Z")
 	c.want("POST "+path, `{"timestampMs":-5,"value":""}`, 400, "before 1970")
 	c.want("POST "+path, `{"timestampMs":1,"value":"","valueDecoded":{"data":1}}`, 200, "valueDecoded are ignored")

@@ -32,6 +32,8 @@ type reader struct {
 	// deleted has a warning or "" for each position, until it is sent.
 	deleted   []string
 	obstacles []obstacle
+	// timeWarning says that the start was read as seconds, until it is sent.
+	timeWarning string
 }
 
 // errEnough ends a read early.
@@ -145,6 +147,7 @@ func (r *reader) start() (pos api.Position, exact record.Offset, err error) {
 		if pos.Timestamp, err = parseTime(r.query.Get("time")); err != nil {
 			return pos, -1, problemOf(err).in("time")
 		}
+		pos.Timestamp, r.timeWarning = secondsToMillis(r.query.Get("time"), pos.Timestamp)
 	case offset == "latest":
 		pos.Kind = api.PositionLatest
 	case offset != "" && offset != "earliest":

@@ -42,6 +42,10 @@ func (r *reader) noteObstacles(results []api.FetchResult) {
 // once, or if the cursor has reached an obstacle.
 func (r *reader) appendWarnings(b []byte) []byte {
 	var warnings []string
+	if r.timeWarning != "" {
+		warnings = append(warnings, "the time "+r.timeWarning)
+		r.timeWarning = ""
+	}
 	for i, warning := range r.deleted {
 		if warning != "" {
 			warnings = append(warnings, fmt.Sprintf("partition %d: %s", r.cursor.positions[i].partition, warning))
