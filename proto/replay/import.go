@@ -110,7 +110,7 @@ func decodeObject(text []byte, into any) error {
 }
 
 // time refuses two timestamps that disagree, so that an edit of only one is not lost. Kafka clients can store a time
-// before 1970, so an unedited Line may have one.
+// before 1970, so an unedited Line or a record of kcat may have one.
 func (l *importedLine) time(nowMs int64) (ms int64, warning string, err error) {
 	var text string
 	if json.Unmarshal(l.Timestamp, &text) != nil {
@@ -129,7 +129,7 @@ func (l *importedLine) time(nowMs int64) (ms int64, warning string, err error) {
 	if l.TimestampMs != nil && (err != nil || ms != *l.TimestampMs) {
 		return 0, "", errors.New("timestamp and timestampMs disagree: remove one of them")
 	}
-	if ms < NoTime {
+	if ms < NoTime && l.KcatTimeType == "" {
 		return 0, "", fmt.Errorf("the timestamp %d is before 1970", ms)
 	}
 	return ms, warning, err

@@ -72,6 +72,7 @@ func TestEditedLines(t *testing.T) {
 		`{"value":"v","timestamp":"2026-12-30 01:50:00Z"}`:      1798595400000,
 		`{"value":"v","timestamp":1769871845}`:                  1769871845000,
 		`{"value":"v","timestamp":1769871845,"offset":0}`:       1769871845,
+		`{"payload":"v","tstype":"create","ts":-5}`:             -5,
 		`{"value":"v","timestamp":"-","timestampMs":-5}`:        -5,
 	} {
 		if r, partition, err := ParseJSON([]byte(line), 7); err != nil || r.Timestamp != want || partition != -1 {

@@ -40,10 +40,10 @@ func (s *importSource) checkDecoded(r *client.Record, in *replay.Imported) error
 			if stored != nil && sameJSON(stored.Data, shown.Data) {
 				return nil
 			}
-			decodes = decodes || stored != nil
+			decodes = decodes || stored != nil && sameFields(stored.Data, shown.Data)
 		}
 		if !decodes {
-			s.warnf("%sDecoded is ignored, with any edits: no schema that you can read fits the %[1]s", part)
+			s.warnf("%sDecoded is ignored, with any edits: no schema that you can read fits it and the %[1]s", part)
 			return nil
 		}
 		return fmt.Errorf("%sDecoded differs from the %[1]s, and only the %[1]s is imported: remove %[1]sDecoded, or "+
@@ -51,6 +51,17 @@ func (s *importSource) checkDecoded(r *client.Record, in *replay.Imported) error
 	}
 	return cmp.Or(check("key", r.Key, schemaid.KeyHeader, in.KeyDecoded),
 		check("value", r.Value, schemaid.ValueHeader, in.ValueDecoded))
+}
+
+// sameFields compares the names at the top level. In another cluster, the ID of a record's schema may belong to an
+// unrelated schema that also decodes its bytes, and the difference is then no edit.
+func sameFields(stored, shown []byte) bool {
+	names := func(text []byte) []string {
+		var fields map[string]json.RawMessage
+		_ = json.Unmarshal(text, &fields) // only an object has fields
+		return slices.Sorted(maps.Keys(fields))
+	}
+	return slices.Equal(names(stored), names(shown))
 }
 
 // sameJSON ignores what tools such as jq change by themselves: spacing, escapes, order and the spelling of numbers.
