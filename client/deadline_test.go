@@ -75,6 +75,9 @@ func TestDeadlineNamesAMissingTopic(t *testing.T) {
 			if !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, client.ErrOutcomeUnknown) {
 				t.Errorf("%s: %v", name, err)
 			}
+			if client.IsRetriable(err) {
+				t.Errorf("%s: a loop would retry for ever with its expired context", name)
+			}
 		}
 		if err := forASecond(calls["Produce to two topics"]); !errors.Is(err, client.ErrOutcomeUnknown) {
 			t.Errorf("one of two records is stored: %v", err)

@@ -117,6 +117,9 @@ func (p *Producer) Produce(ctx context.Context, records ...*Record) error {
 		return withReason(err, cmp.Or(failed, p.client.lookups.failure()))
 	}
 	if failed != nil && ended != nil && !errors.Is(failed, ended) {
+		if IsRetriable(failed) { // only its text, so that a loop of retries ends with its context
+			return fmt.Errorf("%w: %s", ended, failed.Error())
+		}
 		return fmt.Errorf("%w: %w", ended, failed)
 	}
 	return failed
