@@ -98,7 +98,7 @@ func testEditedDecoded(t *inputTest) {
 			t.Errorf("an unedited export gives %q", got.stderr)
 		}
 		edited := strings.Replace(export, "0123456789", "0123456788", 1)
-		t.given(edited, "produce edited --json", cli.ExitBadData, "valueDecoded differs", "--value-subject")
+		t.given(edited, "produce edited --json", cli.ExitOK, "valueDecoded differs", "--value-subject")
 	}
 	t.given(`{"value":"v","valueDecoded":{"data":1}}`, "produce edited --json", cli.ExitOK, "valueDecoded is ignored")
 }

@@ -150,9 +150,7 @@ func (s *importSource) toRecord(line []byte) (*client.Record, error) {
 	}
 	r := &client.Record{Topic: topic, Partition: partition, Timestamp: time.UnixMilli(in.Record.Timestamp),
 		Key: in.Record.Key, Value: in.Record.Value, Headers: append(in.Record.Headers, s.headers...)}
-	if err := s.checkDecoded(r, &in); err != nil {
-		return nil, err
-	}
+	s.checkDecoded(r, &in)
 	s.warnAbout(&in, nowMs)
 	return r, nil
 }

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -28,40 +27,30 @@ func newDecodeFunc(ctx context.Context, admin *client.Admin) decodeFunc {
 	}
 }
 
-// checkDecoded refuses a record whose bytes and decoded form disagree. Either of them may be the one that was edited.
-func (s *importSource) checkDecoded(r *client.Record, in *replay.Imported) error {
-	check := func(part string, data []byte, headerKey string, shown *replay.Decoded) error {
+// checkDecoded warns of a record whose bytes and decoded form disagree. It refuses nothing, because the bytes may be
+// what was edited, and in another cluster their schema's ID may belong to another schema.
+func (s *importSource) checkDecoded(r *client.Record, in *replay.Imported) {
+	check := func(part string, data []byte, headerKey string, shown *replay.Decoded) {
 		if shown == nil {
-			return nil
+			return
 		}
 		decodes := false
 		for _, readable := range []bool{false, true} {
 			stored := s.decode(r, data, headerKey, readable)
 			if stored != nil && sameJSON(stored.Data, shown.Data) {
-				return nil
+				return
 			}
-			decodes = decodes || stored != nil && sameFields(stored.Data, shown.Data)
+			decodes = decodes || stored != nil
 		}
 		if !decodes {
-			s.warnf("%sDecoded is ignored, with any edits: no schema that you can read fits it and the %[1]s", part)
-			return nil
+			s.warnf("%sDecoded is ignored, with any edits: no schema that you can read fits the %[1]s", part)
+			return
 		}
-		return fmt.Errorf("%sDecoded differs from the %[1]s, and only the %[1]s is imported: remove %[1]sDecoded, or "+
+		s.warnf("%sDecoded differs from the %[1]s, and only the %[1]s is imported: to store an edit, "+
 			"produce its data with --%[1]s-subject instead of --json", part)
 	}
-	return cmp.Or(check("key", r.Key, schemaid.KeyHeader, in.KeyDecoded),
-		check("value", r.Value, schemaid.ValueHeader, in.ValueDecoded))
-}
-
-// sameFields compares the names at the top level. In another cluster, the ID of a record's schema may belong to an
-// unrelated schema that also decodes its bytes, and the difference is then no edit.
-func sameFields(stored, shown []byte) bool {
-	names := func(text []byte) []string {
-		var fields map[string]json.RawMessage
-		_ = json.Unmarshal(text, &fields) // only an object has fields
-		return slices.Sorted(maps.Keys(fields))
-	}
-	return slices.Equal(names(stored), names(shown))
+	check("key", r.Key, schemaid.KeyHeader, in.KeyDecoded)
+	check("value", r.Value, schemaid.ValueHeader, in.ValueDecoded)
 }
 
 // sameJSON ignores what tools such as jq change by themselves: spacing, escapes, order and the spelling of numbers.
