@@ -142,12 +142,13 @@ func (s *search) offer(ctx context.Context, tp api.TopicPartition, r *record.Rec
 		}
 		w.reader.DeadLetter = &readers.DeadLetter{TopicPartition: tp, Offset: r.Offset,
 			Cause: cause[:min(len(cause), causeBytesMax)]}
-		w.reader.Deliveries = queueadmin.SourceDeliveries(&api.Delivery{Record: *r})
 		w.reader.Set(readers.DeadLettered, "")
 		if w.Ambiguous {
 			w.reader.Set(readers.Undetermined, "The message is settled, and a dead letter from its queue has the same "+
 				"content. Without a message ID, that may be the dead letter of another message.")
+			continue
 		}
+		w.reader.Deliveries = queueadmin.SourceDeliveries(&api.Delivery{Record: *r})
 	}
 	return ctx.Err()
 }
