@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/recordcmd"
 )
@@ -68,6 +69,14 @@ func testOutsideTheLog(t replayTest) {
 	t.warns(t.prints("topic reset-reader aged slow --to time:2005-01-01", "dry run"), beyond)
 	t.warns(t.prints("group reset-offsets fast --topics aged --to 0@5 --execute", "aged 0 - 4"), beyond)
 	t.warns(t.prints("consume aged --group slow --until end", "v v v v v"), "was at offset 1, but "+deleted)
+	c, err := client.New(strings.Split(t.brokers, ","))
+	mustSucceed(t.T, err)
+	defer c.Close()
+	for offset, want := range map[int64]string{4: "", 9: beyond} {
+		mustSucceed(t.T, c.Admin().CommitOffsets(t.Context(), "slow",
+			map[client.TopicPartition]client.Commit{{Topic: "aged"}: {Offset: offset, LeaderEpoch: -1}}))
+		t.warns(t.prints("consume aged --group slow --until end", ""), want)
+	}
 
 	t.topic("ledger", "key.index=true")
 	t.produce(cli.ExitOK, recordcmd.ProduceSummary{Topic: "ledger", Records: 3}, "a\nb\nc", "--key", "k")

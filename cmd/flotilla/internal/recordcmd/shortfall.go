@@ -119,6 +119,28 @@ func checkLast(find replay.Lookup, n int64) (warning string, _ error) {
 	return replay.Deleted(start), nil
 }
 
+// checkCommits warns of a group's offsets beyond the end of the log, because --until takes such a partition as read.
+func (o *ConsumeOptions) checkCommits(
+	ctx context.Context, c *client.Client, tps []client.TopicPartition, ends map[client.TopicPartition]int64,
+) {
+	if o.Group == "" || !o.UntilEnd {
+		return
+	}
+	committed, _ := c.Admin().FetchOffsets(ctx, o.Group, tps...) // the read asks again, and reports a failure
+	var w Warnings
+	for _, tp := range tps {
+		offset := committed[tp].Offset
+		if offset <= ends[tp] {
+			continue
+		}
+		end, err := Lookup(ctx, c.Admin(), tp)(replay.LogEnd)
+		if err == nil && offset > end {
+			w.Add(tp, fmt.Sprintf("the group is at offset %d, which is beyond the end at %d: reset its offsets", offset, end))
+		}
+	}
+	o.short.print(w)
+}
+
 // checkedEnds is findEnds that also reports what the read will lack.
 func (o *ConsumeOptions) checkedEnds(
 	ctx context.Context, c *client.Client, tps []client.TopicPartition,
@@ -138,6 +160,7 @@ func (o *ConsumeOptions) checkedEnds(
 		return nil, err
 	}
 	o.checkDeleted(ctx, c, tps)
+	o.checkCommits(ctx, c, tps, wanted)
 	for _, tp := range tps {
 		blocked, err := o.wantsAny(ctx, c, tp, ends[tp], wanted[tp])
 		switch end := max(ends[tp], wanted[tp]); {
