@@ -73,6 +73,7 @@ func newBlackBox(t *testing.T) *blackBox {
 	b := &blackBox{t: t, dir: t.TempDir(), procs: make([]*brokerProcess, brokercmd.DevBrokers)}
 	b.binary = filepath.Join(b.dir, "flotilla")
 	build := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", b.binary, ".")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0") // under the race detector, cgo would compile everything again
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}

@@ -131,6 +131,7 @@ func goBuild(t *testing.T, args ...string) {
 	args = append([]string{"build", "-buildvcs=false", "-ldflags=-s -w"}, args...)
 	cmd := exec.CommandContext(t.Context(), "go", args...)
 	cmd.Dir = root
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // under the race detector, cgo would compile everything again
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}
