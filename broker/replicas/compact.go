@@ -101,19 +101,50 @@ func (m *Manager) compactReplica(h *Replica, r *partition.Replica) bool {
 	return err == nil
 }
 
-// compactPace returns what keeps one pass within the configured rate.
+// compactPace returns what waits, during one pass, for as long as reading or writing so many bytes may take.
 func (m *Manager) compactPace(h *Replica) func(context.Context, int) error {
+	var backlog int64
+	var measured time.Time
 	return func(_ context.Context, bytes int) error {
 		m.cfg.Metrics.CompactionBytes.Add(float64(bytes))
 		if h.beingCopied() {
 			return errBeingCopied
 		}
-		rate := m.cfg.Compaction.Rate()
+		now := time.Now()
+		if now.Sub(measured) > time.Second { // a pass may take an hour
+			backlog, measured = m.compactBacklog(), now
+		}
+		rate := compactRate(m.cfg.Compaction.Rate(), backlog)
 		if rate < 0 {
 			return m.ctx.Err()
 		}
 		return m.limitRate(&m.compacting, bytes, rate)
 	}
+}
+
+// compactBacklog is how many bytes wait for compaction, over all replicas. A pass that is due by time may have little
+// that is dirty, and goes over all that is clean.
+func (m *Manager) compactBacklog() (bytes int64) {
+	for _, h := range m.All() {
+		r := h.Open()
+		if r == nil {
+			continue
+		}
+		if b := h.backlog(r); b.Due {
+			bytes += max(b.DirtyBytes, b.CleanBytes)
+		} else {
+			bytes += b.DirtyBytes
+		}
+	}
+	return bytes
+}
+
+// compactRate is in bytes per second; negative: no limit. It grows with the backlog, up to the limit, as in ScyllaDB's
+// compaction controller. Producers notice slow and steady work less than bursts at the limit with pauses in between.
+// The disk's scheduler does not replace this, because a burst also takes the processors.
+func compactRate(limit, backlog int64) int64 {
+	const least, seconds = 32 << 20, 8
+	return min(limit, max(least, backlog/seconds))
 }
 
 // limitRate enforces an upper bound in bytes per second. Below that bound, the disk's scheduler decides.

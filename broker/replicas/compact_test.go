@@ -29,3 +29,14 @@ func TestPacer(t *testing.T) {
 		t.Errorf("after a pause, 1,000 pieces of %s took %s", piece, took)
 	}
 }
+
+func TestCompactRate(t *testing.T) {
+	for _, c := range []struct{ limit, dirty, want int64 }{
+		{192 << 20, 0, 32 << 20}, {192 << 20, 512 << 20, 64 << 20}, {192 << 20, 1 << 40, 192 << 20},
+		{1 << 20, 0, 1 << 20}, {-1, 0, -1},
+	} {
+		if got := compactRate(c.limit, c.dirty); got != c.want {
+			t.Errorf("%+v: %d", c, got)
+		}
+	}
+}
