@@ -136,7 +136,7 @@ func (c *config) run(ctx context.Context) (err error) {
 	if c.chart != "" && c.parts == "" {
 		return chartOfFiles(c.chart, flag.Args())
 	}
-	if strings.Contains(c.parts, "volumes") {
+	if strings.Contains(c.parts, "volumes") || strings.Contains(c.parts, "tail") {
 		if err := volume.Enter(); err != nil {
 			return err
 		}

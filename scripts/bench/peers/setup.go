@@ -5,7 +5,7 @@ type setup struct {
 	certs *certificates // clients and replication use TLS
 	links *links        // replication passes them; not together with certs
 	gates []*syncGate   // one for each of the three servers, or none
-	// volumes hold the data of the three servers. Without them, the servers share the machine's disk.
+	// volumes hold the data of the servers. Without them, the servers share the machine's disk.
 	volumes volumes
 	// operated prepares the spare server and the readiness checks.
 	operated bool

@@ -9,10 +9,13 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/flotilla-log/flotilla/scripts/bench/peers/internal/volume"
 )
 
 // The part "tail" measures the keyed load with the clients' default settings while a cluster is disturbed. Each system
-// has the machine to itself, and one cluster for all rows. tailrows.go has the disturbances.
+// has the machine to itself, and one cluster for all rows. Each server has an emulated gp3, so that no pause of a shared
+// disk stops a majority. tailrows.go has the disturbances.
 
 const (
 	// tailRate is in records per second. It must not saturate two cores, or the rows would measure the wait for them.
@@ -55,8 +58,10 @@ func (c *config) tail(ctx context.Context, results *report) error {
 	var errs []error
 	for _, k := range append([]candidate{c.kafkaCandidate(nil)}, c.ourBuilds(nil)...) {
 		if !c.omits(k) {
-			errs = append(errs, c.withBooted(ctx, k, results, func(r *run) error {
-				return errors.Join(r.warmForTail(ctx), c.rounds(ctx, 1, trials, r))
+			errs = append(errs, c.withVolumes("xfs", func() error {
+				return c.withBooted(ctx, k, results, func(r *run) error {
+					return errors.Join(r.warmForTail(ctx), c.rounds(ctx, 1, trials, r))
+				})
 			}))
 		}
 	}
@@ -113,6 +118,9 @@ type tailRow struct {
 
 func tailTrial(label string, measure func(*tailRow, context.Context) error) trial {
 	return trial{name: label, extra: 3 * time.Minute, earlier: true, measure: func(r *run, ctx context.Context) error {
+		if err := r.cfg.setup.volumes[:servers].reclaim(ctx); err != nil {
+			return err
+		}
 		return r.withKeyedTopic(ctx, func(topic string) error {
 			return measure(&tailRow{r, r.sys.(operated), label, topic}, ctx)
 		})
@@ -121,6 +129,11 @@ func tailTrial(label string, measure func(*tailRow, context.Context) error) tria
 
 // during reports the latencies of the records that are due while disturb runs.
 func (t *tailRow) during(ctx context.Context, disturb func() error) error {
+	if err := t.cfg.setup.volumes.each((*volume.Volume).Sync); err != nil {
+		return err
+	}
+	t.cfg.setup.volumes.limit(volume.GP3)
+	defer t.cfg.setup.volumes.limit(volume.Limits{})
 	var disturbing errgroup.Group
 	var compiling float64
 	out := t.newKeyedOutput()

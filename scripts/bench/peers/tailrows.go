@@ -17,8 +17,6 @@ const (
 	tailTime = 20 * time.Second
 	// leadersReturn is how long a row goes on after a server has caught up. Flotilla moves leaders back meanwhile.
 	leadersReturn = 10 * time.Second
-	// discardTime lets the disk discard gigabytes of deleted files, which would delay the syncs of the next row.
-	discardTime = 15 * time.Second
 
 	stallTime, stallEvery = 100 * time.Millisecond, 5 * time.Second
 	// slowRoundTrip is added to the links of one server, slowLinkLead before the load starts.
@@ -117,8 +115,7 @@ func (t *tailRow) catchUp(ctx context.Context) error {
 	if err := errors.Join(t.cluster.stopOne(victim), t.store(ctx, missedBytes)); err != nil {
 		return errors.Join(err, t.bringBack(ctx, victim))
 	}
-	err := t.during(ctx, func() error { return errors.Join(t.bringBack(ctx, victim), sleep(ctx, leadersReturn)) })
-	return errors.Join(err, t.deleteTopics(ctx), sleep(ctx, discardTime))
+	return t.during(ctx, func() error { return errors.Join(t.bringBack(ctx, victim), sleep(ctx, leadersReturn)) })
 }
 
 func (t *tailRow) roll(ctx context.Context) error {

@@ -13,7 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/scripts/bench/peers/internal/volume"
 )
 
-// volumes are those of the three servers.
+// volumes are those of the servers.
 type volumes []*volume.Volume
 
 // withVolumes gives new volumes to the cluster that f starts.
@@ -26,7 +26,7 @@ func (c *config) withVolumes(fileSystem string, f func() error) (err error) {
 		err = errors.Join(err, c.setup.volumes.each((*volume.Volume).Close))
 		c.setup.volumes = nil
 	}()
-	for i := range servers {
+	for i := range c.setup.nodes() {
 		v, err := volume.New(filepath.Join(dir, fmt.Sprint(i)), fileSystem)
 		if err != nil {
 			return err
