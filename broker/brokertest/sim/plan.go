@@ -34,6 +34,8 @@ type Plan struct {
 	Pair *Pair
 	// FewProbers leaves only the probers of AMQP and MQTT. It saves CPU time where waits have no limit.
 	FewProbers bool
+	// ClientIDs adds STOMP probers that reconnect under their client IDs.
+	ClientIDs bool
 	// Absent are the clients that do nothing in this run. Fewer clients cost less. They also uncover bugs that the work
 	// of the absent ones would hide.
 	Absent Work

@@ -183,6 +183,9 @@ func (s site) useNewTopic(c *client.Client, p *prober) error {
 
 // startProbers starts a prober of each kind that works before, during and after a fault.
 func (s site) startProbers(ps *probers) error {
+	if s.r.plan.ClientIDs {
+		ps.start(s.connectedProber("STOMP client", stompPort, s.openSTOMP))
+	}
 	if s.r.plan.FewProbers {
 		s.startLeasedProbers(ps, "")
 		return nil

@@ -70,7 +70,8 @@ func (r *run) serveProtocols(n *Node, cfg *broker.Config) {
 	cfg.Timing, cfg.Scrub, cfg.Seams.MetadataSnapshotEvery = defaults.Timing, defaults.Scrub, 0
 	cfg.OffsetsPartitions = int32(r.plan.Founders)
 	cfg.Seams.Listen = func(addr string) (net.Listener, error) { return r.c.Net.Listen(addr) }
-	for option, port := range map[string]int{"kafka-addr": kafkaPort, "amqp-addr": amqpPort, "mqtt-addr": mqttPort} {
+	ports := map[string]int{"kafka-addr": kafkaPort, "amqp-addr": amqpPort, "mqtt-addr": mqttPort, "stomp-addr": stompPort}
+	for option, port := range ports {
 		if err := cfg.SetOption(option, n.addr(port)); err != nil {
 			r.problem("%v", err)
 		}

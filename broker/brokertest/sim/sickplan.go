@@ -8,7 +8,7 @@ import (
 // sickScenarios have each lasting fault of a disk, and each shape of failed links among three brokers that leaves a
 // majority. Some strike the controller (a) and some another broker.
 var sickScenarios = []Plan{
-	sickPlan("hanging-disk", Step{Fault: "hanging-disk", What: "a"}),
+	withClientIDs(sickPlan("hanging-disk", Step{Fault: "hanging-disk", What: "a"})),
 	sickPlan("one-slow-disk", Step{Fault: "one-slow-disk", What: "b", Amount: 100}),
 	sickPlan("all-slow-disks", Step{Fault: "all-slow-disks", Amount: 100, For: slowDiskLimit}),
 	sickPlan("sync-errors", Step{Fault: "sync-errors", What: "a"}),
@@ -32,6 +32,11 @@ func sickPlan(name string, steps ...Step) Plan {
 	}
 	return Plan{Name: name, Founders: 3, Sick: true, Pace: 2 * second, SyncMs: [2]int{1, 2}, Absent: allWork,
 		Steps: steps, MustCheck: []string{checkedReturns}}
+}
+
+func withClientIDs(p Plan) Plan {
+	p.ClientIDs = true
+	return p
 }
 
 // linksPlan has one of linkCombinations. The seeds from 1 on first cut each of them, and then block each.

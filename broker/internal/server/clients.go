@@ -60,6 +60,7 @@ type clientState struct {
 
 	traffic      rate.Meter // PublishedBytes are those received, and DeliveredBytes those sent
 	introduction atomic.Pointer[Introduction]
+	abort        atomic.Pointer[func(cause error)]
 	webSocket    atomic.Bool
 	ended        atomic.Bool // the connection is about to be closed, and is no longer listed
 	last         atomic.Pointer[requester]
@@ -232,8 +233,17 @@ func (c *Conn) disconnect(tell func(reason string), reason string) {
 		tell(reason)
 		grace = disconnectGrace
 	}
-	time.AfterFunc(grace, func() { _ = c.Close() }) // closing TLS can wait for a stalled client
+	time.AfterFunc(grace, func() { // closing TLS can wait for a stalled client
+		_ = c.Close()
+		if abort := c.client.abort.Load(); abort != nil {
+			(*abort)(net.ErrClosed)
+		}
+	})
 }
+
+// OnDisconnect makes the Server call abort when it has disconnected the client. A protocol that is busy with a request
+// does not read, so it would otherwise keep the client's names and messages until that request ends.
+func (c *Client) OnDisconnect(abort func(cause error)) { c.client.abort.Store(&abort) }
 
 // Clients lists the connections whose protocol has called Introduce.
 func (s *Server) Clients() (all []ClientInfo) {

@@ -95,6 +95,7 @@ func New(s *server.Server, client *server.Client, opts Options) *Conn {
 	c.parent = api.WithSession(api.WithListener(s.Aborting, client.Listener), api.Session{Revoked: c.SessionOver})
 	c.ctx, c.cancel = context.WithCancelCause(c.parent)
 	c.ignoreShutdown = context.AfterFunc(s.Stopping, func() { c.Abort(c.opts.ErrShutdown) })
+	client.OnDisconnect(c.Abort)
 	return c
 }
 

@@ -181,3 +181,14 @@ func TestABusyClientHasTheTimeOfItsHeartbeats(t *testing.T) {
 		}
 	})
 }
+
+func TestDisconnectionEndsTheRequestUnderWay(t *testing.T) {
+	simulate(t, func(t *testing.T, c *Conn, _ net.Conn) {
+		began := time.Now()
+		time.AfterFunc(time.Second, c.server.CloseAll)
+		server.Pause(c.Context(), time.Minute)
+		if cause := context.Cause(c.Context()); !errors.Is(cause, net.ErrClosed) || time.Since(began) != time.Second {
+			t.Errorf("the request ended with %v after %s, want the disconnection after 1s", cause, time.Since(began))
+		}
+	})
+}
