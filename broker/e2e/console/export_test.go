@@ -16,6 +16,7 @@ import (
 func init() {
 	cases["export of ranges"] = testExportOfRanges
 	cases["export with warnings"] = testExportWithWarnings
+	cases["export by a rare path"] = testExportByRarePath
 	cases["export of large batches"] = testExportOfLargeBatches
 }
 
@@ -150,6 +151,22 @@ func testExportWithWarnings(s suite) {
 	check("until=6", "0@1 0@2", "beyond the end")
 	check("find=.n%3D2", "0@2", "")
 	check("find=.m%3D2", "", missing)
+	check("find=.m%3Dnull", "0@1 0@2", missing)
 	root.shows("/records?from=time&at=-8h&find=.m%3D2&topic="+topic, deleted, missing, "!"+open)
 	root.shows(preview("reset-offsets", "group", topic, "topic", topic, "to", "offset", "at", "0"), deleted)
+}
+
+// The first matches come before the only record that has the path. Each must be sent once, without a warning.
+func testExportByRarePath(s suite) {
+	const topic, query = "export-rare", "topic=export-rare&find=.error%3Dnull"
+	s.c.CreateTopic(topic, 3, 1)
+	for partition, value := range []string{`{}`, `{"error":1}`, `{}`} {
+		s.appendBatch(topic, int32(partition), record.Record{Timestamp: time.Now().UnixMilli(), Value: []byte(value)})
+	}
+	root := s.root()
+	root.exports(query, "0@0 2@0")
+	resp, _ := root.send(http.MethodGet, "/export?"+query, nil)
+	if warning := resp.Header.Get("Flotilla-Warning"); warning != "" {
+		s.Errorf("the export warns: %s", warning)
+	}
 }

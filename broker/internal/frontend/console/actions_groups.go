@@ -160,6 +160,9 @@ func planReset(ctx context.Context, b Broker, f form) (plan, error) {
 	if d, err := b.DescribeGroup(ctx, req.Group); err == nil { // a reset can also create the group
 		p.noteMembers(&d)
 	}
+	if skipped+repeated > 0 {
+		p.Notes = append(p.Notes, countedByOffsets)
+	}
 	p.Nothing = len(resets) == 0
 	p.Text = fmt.Sprintf("Group %s skips %s and reads %s again.", f["group"], plural(skipped, "record"),
 		countOf(repeated))

@@ -32,6 +32,7 @@ func planSkip(ctx context.Context, b Broker, f form) (plan, error) {
 	}
 	p.Text = fmt.Sprintf("Group %s skips 1 record, %d@%d.", f["group"], tp.Partition, next)
 	p.Rows[0][slices.Index(p.Heads, "Effect")] = "skips 1" // a reset counts offsets
+	p.Notes = slices.DeleteFunc(p.Notes, func(note string) bool { return note == countedByOffsets })
 	p.State = fmt.Sprint(tp, next)
 
 	// The broker does not know a group's isolation level, so the operator decides whether to skip more.

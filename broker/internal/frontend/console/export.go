@@ -51,8 +51,10 @@ type download struct {
 	topic string
 	begun bool
 	// asks is set for a browser, which shows no headers. It gets the warnings as a page, with a link to the file.
-	asks     bool
-	warnings []string
+	asks bool
+	// confirmed is set for that link.
+	confirmed bool
+	warnings  []string
 }
 
 // errUnconfirmed ends an export before its first byte, to show its warnings.
@@ -70,6 +72,14 @@ func (d *download) warn(warnings []string) error {
 		return errUnconfirmed
 	}
 	return nil
+}
+
+// writeRecords skips an empty chunk, because until the first record the response can still report a problem.
+func (d *download) writeRecords(chunk []byte) error {
+	if len(chunk) == 0 {
+		return nil
+	}
+	return d.write(chunk)
 }
 
 func (d *download) write(chunk []byte) error {
@@ -97,8 +107,8 @@ func (c *Console) export(w http.ResponseWriter, r *http.Request) {
 	if q == nil {
 		return
 	}
-	d := &download{w: w, topic: q.topicParam("topic")}
-	d.asks = strings.Contains(r.Header.Get("Accept"), "text/html") && q.FormValue("anyway") == ""
+	d := &download{w: w, topic: q.topicParam("topic"), confirmed: q.FormValue("anyway") != ""}
+	d.asks = strings.Contains(r.Header.Get("Accept"), "text/html") && !d.confirmed
 	switch err := c.sendExport(q, d); {
 	case err == nil:
 	case errors.Is(err, errUnconfirmed):
@@ -127,8 +137,41 @@ func (c *Console) sendExport(q *request, d *download) error {
 	if err := d.warn(c.exportWarnings(q, ranges)); err != nil {
 		return err
 	}
+	for i := range ranges {
+		ranges[i].filter = filter
+	}
+	// A warning must precede the first byte, and ".path=null" matches records that lack the path. So matches are
+	// withheld until some record has the path, and then read again.
+	withheld := false
+	err = c.eachChunk(q, d, ranges, func(chunk []byte) error {
+		if !d.confirmed && len(filter.warnings()) > 0 {
+			withheld = withheld || len(chunk) > 0
+			return nil
+		}
+		if withheld {
+			return errPathFound
+		}
+		return d.writeRecords(chunk)
+	})
+	if err != nil && !errors.Is(err, errPathFound) {
+		return err
+	}
+	if err := d.warn(filter.warnings()); err != nil {
+		return err
+	}
+	if withheld {
+		if err := c.eachChunk(q, d, ranges, d.writeRecords); err != nil {
+			return err
+		}
+	}
+	return d.write(nil)
+}
+
+var errPathFound = errors.New("a record has the filter's path")
+
+// eachChunk reads the ranges from their start, and leaves them unchanged. A chunk may be empty.
+func (c *Console) eachChunk(q *request, d *download, ranges []exportRange, use func(chunk []byte) error) error {
 	for _, r := range ranges {
-		r.filter = filter
 		for r.next < r.end {
 			if c.opts.Stopping() {
 				return api.Errorf(api.CodeRequestTimedOut, "the broker is stopping")
@@ -140,21 +183,14 @@ func (c *Console) sendExport(q *request, d *download) error {
 			if err != nil {
 				return err
 			}
-			if len(chunk) > 0 { // until the first record, the response can still report a problem
-				err = d.write(chunk)
-			}
+			err = use(chunk)
 			release()
 			if err != nil {
 				return err
 			}
 		}
 	}
-	if filter != nil {
-		if err := d.warn(missingPaths(filter.matcher)); err != nil {
-			return err
-		}
-	}
-	return d.write(nil)
+	return nil
 }
 
 // chargedChunk reads the next chunk, which counts as a page until release is called.

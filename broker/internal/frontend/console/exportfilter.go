@@ -51,3 +51,11 @@ func (f *exportFilter) matches(r record.Record) (bool, error) {
 	r.Key, r.Value = key.data, value.data
 	return f.matcher.Match(&r, value.plain), cmp.Or(f.decoder.unavailable, f.decoder.ctx.Err())
 }
+
+// warnings names the filter's path if none of the records so far had it.
+func (f *exportFilter) warnings() []string {
+	if f == nil {
+		return nil
+	}
+	return missingPaths(f.matcher)
+}
