@@ -98,7 +98,7 @@ func main() {
 	flag.BoolVar(&c.quick, "quick", false, "short loads; unless rows or systems are selected, -parts "+quickParts)
 	flag.StringVar(&c.parts, "parts", "",
 		"these parts of the quick form, separated by commas: "+quickParts+","+otherParts)
-	flag.DurationVar(&c.limit, "limit", quickLimit, "time limit of the quick form")
+	flag.DurationVar(&c.limit, "limit", quickLimit, "time limit of the quick form; by default, volumes and tail add 10m")
 	flag.IntVar(&c.stored, "stored", storedForRestart, "bytes stored for the rows that consume or restart")
 	flag.StringVar(&c.pgo, "pgo", "", "only write a CPU profile of a mixed workload to this file")
 	flag.StringVar(&c.out, "out", "", "also write the table to this file")
@@ -126,6 +126,9 @@ func (c *config) quickDefaults() {
 	c.reps, c.load, c.stored, c.gapWatch = 1, 1500*time.Millisecond, storedForRestart/4, gapWatch/2
 	c.idleShards, c.idleOwn, c.settle, c.idleFor = 100, 0, 5*time.Second, 5*time.Second
 	c.waiting, c.warm = quickWaiting, 0
+	if c.usesVolumes() {
+		c.limit += quickWarm
+	}
 	if c.parts != "" || !c.queues && c.only+c.without+c.rows == "" {
 		c.parts, c.reps, c.stored, c.warm = quickParts, 3, storedForRestart/2, quickWarm
 		c.table, c.tableSegment = 24*time.Second, tableSegment/8 // compaction starts within seconds
@@ -136,7 +139,7 @@ func (c *config) run(ctx context.Context) (err error) {
 	if c.chart != "" && c.parts == "" {
 		return chartOfFiles(c.chart, flag.Args())
 	}
-	if strings.Contains(c.parts, "volumes") || strings.Contains(c.parts, "tail") {
+	if c.usesVolumes() {
 		if err := volume.Enter(); err != nil {
 			return err
 		}

@@ -17,12 +17,8 @@ import (
 // has the machine to itself, and one cluster for all rows. Each server has an emulated gp3, so that no pause of a shared
 // disk stops a majority. tailrows.go has the disturbances.
 
-const (
-	// tailRate is in records per second. It must not saturate two cores, or the rows would measure the wait for them.
-	tailRate = 250
-	// A pass of the warm-up runs the load so long for Kafka, and for the clients alone.
-	tailWarmKafka, tailWarmClients = 40 * time.Second, 5 * time.Second
-)
+// tailRate is in records per second. It must not saturate two cores, or the rows would measure the wait for them.
+const tailRate = 250
 
 func (c *config) tail(ctx context.Context, results *report) error {
 	trials := selectedTrials(tailTrials(), c.rows)
@@ -60,38 +56,12 @@ func (c *config) tail(ctx context.Context, results *report) error {
 		if !c.omits(k) {
 			errs = append(errs, c.withVolumes("xfs", func() error {
 				return c.withBooted(ctx, k, results, func(r *run) error {
-					return errors.Join(r.warmForTail(ctx), c.rounds(ctx, 1, trials, r))
+					return errors.Join(r.warmOnVolumes(ctx, r.tailWarmPass), c.rounds(ctx, 1, trials, r))
 				})
 			}))
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// warmForTail runs the loads so that the JVMs compile their code. Kafka repeats them until its compilers rest, or -warm
-// has passed.
-func (r *run) warmForTail(ctx context.Context) error {
-	if r.cfg.warm == 0 {
-		return nil
-	}
-	if r.name != kafkaName {
-		return r.tailWarmPass(ctx, tailWarmClients)
-	}
-	pids := r.sys.pids()
-	restore := favourCompilers(pids)
-	defer restore()
-	for end := time.Now().Add(r.cfg.warm); time.Now().Before(end); {
-		start, before := time.Now(), compilerCPU(pids)
-		if err := r.tailWarmPass(ctx, tailWarmKafka); err != nil {
-			return err
-		}
-		share := 100 * (compilerCPU(pids) - before) / time.Since(start).Seconds() / float64(runtime.NumCPU())
-		progress("%s: its JIT compilers used %.1f%% of the machine", r.name, share)
-		if share < compilersAtRest {
-			break
-		}
-	}
-	return nil
 }
 
 // tailWarmPass has a new topic and new clients, like each row, because they make a JVM discard compiled code.

@@ -27,7 +27,8 @@ const (
 
 	volumeNotes = `
 "600 IOPS" is a fifth of a gp3, with 25 MiB/s. The file system is XFS unless a row names another. A rate at full speed
-includes the time to write what was deferred. The floor ("machine") is calculated from the volumes' bandwidth.
+includes the time to write what was deferred: after the load for Flotilla, and during it for Kafka.
+The floor ("machine") is calculated from the volumes' bandwidth.
 `
 )
 
@@ -57,13 +58,13 @@ func volumeTrial(name string, limits volume.Limits, measure func(*volumeRow, con
 // volumeCluster is the rows of one cluster.
 type volumeCluster struct {
 	fileSystem string
-	cold, warm []trial       // before and after the warm-up
-	kafkaWarm  time.Duration // unless -warm is given
+	cold, warm []trial // before and after the warm-up
+	withKafka  bool    // each cluster of Kafka takes many minutes to warm up
 }
 
 func volumeClusters() []volumeCluster {
 	return []volumeCluster{{
-		fileSystem: "xfs", kafkaWarm: 45 * time.Second,
+		fileSystem: "xfs", withKafka: true,
 		cold: []trial{volumeTrial("rebuild", fifthOfGP3, (*volumeRow).rebuild)}, // its restart would undo the warm-up
 		warm: []trial{ // the rows that need the most CPU come late, when Kafka is warmest
 			fullSpeedTrial("xfs-100p", narrowLabel, fifthOfGP3, keyedShards, keyedClients),
@@ -75,8 +76,8 @@ func volumeClusters() []volumeCluster {
 			fullSpeedTrial("gp3", gp3Label, volume.GP3, wideShards, keyedClients),
 		},
 	}, {
-		fileSystem: "ext4", kafkaWarm: 30 * time.Second,
-		warm: []trial{fullSpeedTrial("ext4", wideLabel+", ext4", fifthOfGP3, wideShards, keyedClients)},
+		fileSystem: "ext4",
+		warm:       []trial{fullSpeedTrial("ext4", wideLabel+", ext4", fifthOfGP3, wideShards, keyedClients)},
 	}}
 }
 
@@ -91,7 +92,11 @@ func (c *config) onVolumes(ctx context.Context, results *report) error {
 		if len(cluster.cold)+len(cluster.warm) == 0 {
 			continue
 		}
-		for _, k := range slices.DeleteFunc(append([]candidate{c.kafkaCandidate(nil)}, c.ourBuilds(nil)...), c.omits) {
+		systems := c.ourBuilds(nil)
+		if cluster.withKafka {
+			systems = slices.Insert(systems, 0, c.kafkaCandidate(nil))
+		}
+		for _, k := range slices.DeleteFunc(systems, c.omits) {
 			errs = append(errs, c.withVolumes(cluster.fileSystem, func() error {
 				return c.withBooted(ctx, k, results, func(r *run) error { return cluster.measure(ctx, r) })
 			}))
@@ -109,28 +114,19 @@ func (c volumeCluster) measure(ctx context.Context, r *run) error {
 		errs = append(errs, r.cfg.rounds(ctx, 1, c.cold, r))
 	}
 	if len(c.warm) > 0 {
-		errs = append(errs, c.warmUp(ctx, r), r.cfg.rounds(ctx, 1, c.warm, r))
+		errs = append(errs, r.warmOnVolumes(ctx, r.volumeWarmPass), r.cfg.rounds(ctx, 1, c.warm, r))
 	}
 	return errors.Join(errs...)
 }
 
-// warmUp runs the keyed load so that the JVMs compile their code. Its fixed rate bounds the memory of the volumes.
-func (c volumeCluster) warmUp(ctx context.Context, r *run) error {
-	length := r.cfg.warm
-	switch {
-	case r.name != kafkaName:
-		length = min(length, tailWarmClients)
-	case length == quickWarm:
-		length = c.kafkaWarm
-	}
-	if length == 0 {
-		return nil
-	}
-	progress("%s: warming up for %s", r.name, length)
-	restore := favourCompilers(r.sys.pids())
-	defer restore()
+// volumeWarmPass has a new topic and new clients, like each row. It runs the keyed load at full speed, and then at a rate
+// that makes many small requests.
+func (r *run) volumeWarmPass(ctx context.Context, length time.Duration) error {
 	return r.withKeyedTopic(ctx, func(topic string) error {
-		_, err := r.runKeyed(ctx, topic, keyedRate, defaultBatchBytes, millis(length))
+		if _, err := r.runKeyed(ctx, topic, 0, defaultBatchBytes, millis(length/4)); err != nil {
+			return err
+		}
+		_, err := r.runKeyed(ctx, topic, lightRate, defaultBatchBytes, millis(length*3/4))
 		return err
 	})
 }

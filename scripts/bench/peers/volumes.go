@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -15,6 +16,10 @@ import (
 
 // volumes are those of the servers.
 type volumes []*volume.Volume
+
+func (c *config) usesVolumes() bool {
+	return strings.Contains(c.parts, "volumes") || strings.Contains(c.parts, "tail")
+}
 
 // withVolumes gives new volumes to the cluster that f starts.
 func (c *config) withVolumes(fileSystem string, f func() error) (err error) {

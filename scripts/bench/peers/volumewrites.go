@@ -44,6 +44,10 @@ func (v *volumeRow) fullSpeed(ctx context.Context, label string, shards, clients
 		return err
 	}
 	seconds := written.Sub(start).Seconds()
+	if v.name == kafkaName {
+		// The kernel leaves the volumes idle during so short a load, whereas it writes throughout a lasting one.
+		seconds = max(arrived.Sub(start), v.limits.TimeFor(used)).Seconds()
+	}
 	v.addRate(label, k.Sent/seconds, v.records(time.Second))
 	v.report.add(v.name, label+": without the deferred writes", "records/s", more, k.Sent/arrived.Sub(start).Seconds())
 	v.report.add(v.name, label+": bytes written per byte", "ratio", fewer, float64(used.WrittenBytes)/(k.Sent*kib))

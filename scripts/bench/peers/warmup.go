@@ -41,21 +41,57 @@ func (c *config) warmBoth(ctx context.Context, ours, kafka *run, trials []trial)
 	}
 	deadline, _ := ctx.Deadline()
 	end := time.Now().Add(min(c.warm, time.Until(deadline)*warmShare/100))
-	for time.Now().Before(end) && ctx.Err() == nil {
-		before := compilerCPU(kafka.sys.pids())
-		took := warmPass(ctx, *kafka, w.passes, trials, end)
-		share := 100 * (compilerCPU(kafka.sys.pids()) - before) / took.Seconds() / float64(runtime.NumCPU())
-		w.took, w.compiling = w.took+took, append(w.compiling, share)
-		progress("%s: its JIT compilers used %.1f%% of the machine", kafka.name, share)
-		if len(w.compiling) > 1 && share < compilersAtRest {
-			break
-		}
-	}
+	w.compiling, _ = kafka.untilCompilersRest(end, func() error { // the rounds report the end of ctx
+		w.took += warmPass(ctx, *kafka, w.passes, trials, end)
+		return ctx.Err()
+	})
 	clear(kafka.failures) // a trial that failed on a cold Kafka is still measured
 	maps.Copy(ours.rates, kafka.rates)
 	calibrated := slices.DeleteFunc(trials, func(t trial) bool { return !t.calibrated })
 	warmPass(ctx, *ours, newReport(), calibrated, deadline)
 	return w
+}
+
+// untilCompilersRest repeats a pass until the servers' JIT compilers rest, and starts none after end. It returns their
+// share of the machine in each pass, in percent.
+func (r *run) untilCompilersRest(end time.Time, pass func() error) (shares []float64, _ error) {
+	pids := r.sys.pids()
+	restore := favourCompilers(pids)
+	defer restore()
+	for time.Now().Before(end) {
+		start, before := time.Now(), compilerCPU(pids)
+		if err := pass(); err != nil {
+			return shares, err
+		}
+		share := 100 * (compilerCPU(pids) - before) / time.Since(start).Seconds() / float64(runtime.NumCPU())
+		shares = append(shares, share)
+		progress("%s: its JIT compilers used %.1f%% of the machine", r.name, share)
+		if len(shares) > 1 && share < compilersAtRest {
+			break
+		}
+	}
+	return shares, nil
+}
+
+// warmOnVolumes runs passes of some length so that the JVMs compile their code. Kafka repeats them until its compilers
+// rest, or -warm has passed. Flotilla has one short pass, for the clients.
+func (r *run) warmOnVolumes(ctx context.Context, pass func(context.Context, time.Duration) error) error {
+	const forKafka, forClients = 40 * time.Second, 5 * time.Second
+	if r.cfg.warm == 0 {
+		return nil
+	}
+	if r.name != kafkaName {
+		return pass(ctx, forClients)
+	}
+	shares, err := r.untilCompilersRest(time.Now().Add(r.cfg.warm), func() error {
+		if err := r.cfg.setup.volumes[:servers].reclaim(ctx); err != nil {
+			return err
+		}
+		return pass(ctx, forKafka)
+	})
+	r.report.notes += fmt.Sprintf("\nKafka's JIT compilers in each pass of the warm-up, in %% of the machine: %s.\n",
+		series(shares))
+	return err
 }
 
 // warmClient is the warm-up of a run without Kafka: one pass, in which the client's JVM compiles its code.

@@ -51,7 +51,7 @@ func pair(b *testing.B) (source, target *region, producer, consumer *kgo.Client)
 }
 
 func throughput(b *testing.B, start copier) {
-	const records, warmUp, size = 600_000, 200_000, 1000
+	const records, warmUp, step, size = 4_000_000, 3_000_000, 500_000, 1000
 	source, target, producer, consumer := pair(b)
 	value := make([]byte, size)
 	_, _ = rand.Read(value)
@@ -61,13 +61,18 @@ func throughput(b *testing.B, start copier) {
 	check(b, producer.Flush(b.Context()))
 	start(b, source.KafkaAddrs()[0], target)
 	var began time.Time
-	n := 0
-	consume(b, consumer, func(*kgo.Record) bool {
-		if n++; n == warmUp {
-			began = time.Now()
-		}
-		return n == records
-	})
+	n, last := 0, time.Now()
+	for n < records {
+		consume(b, consumer, func(*kgo.Record) bool {
+			n++
+			if n == warmUp {
+				began = time.Now()
+			}
+			return n%step == 0
+		})
+		b.Logf("%.0f MB/s", step*size/1e6/time.Since(last).Seconds()) // shows whether the warm-up is long enough
+		last = time.Now()
+	}
 	b.ReportMetric((records-warmUp)*size/1e6/time.Since(began).Seconds(), "MB/s")
 }
 
@@ -83,7 +88,7 @@ func lag(b *testing.B, start copier) {
 		}
 	}()
 	consume(b, consumer, func(*kgo.Record) bool { return true })
-	warm := time.Since(began) + 2*time.Second
+	warm := time.Since(began) + 20*time.Second
 	var lags []time.Duration
 	consume(b, consumer, func(r *kgo.Record) bool {
 		sent, err := strconv.ParseInt(string(r.Value), 10, 64)

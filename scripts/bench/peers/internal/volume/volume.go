@@ -31,6 +31,17 @@ var GP3 = Limits{IOPS: 3000, BytesPerSecond: 125 << 20, Latency: time.Millisecon
 // Counts are what a volume has served. Flushes cost nothing and are not counted.
 type Counts struct{ Operations, ReadBytes, WrittenBytes int64 }
 
+// TimeFor returns how long the limits on operations and bandwidth make some work take.
+func (l Limits) TimeFor(c Counts) time.Duration {
+	at := func(n, perSecond int64) time.Duration {
+		if perSecond == 0 {
+			return 0
+		}
+		return time.Duration(float64(n) / float64(perSecond) * float64(time.Second))
+	}
+	return max(at(c.Operations, l.IOPS), at(c.ReadBytes+c.WrittenBytes, l.BytesPerSecond))
+}
+
 // control is the memory that the program shares with the child.
 type control struct {
 	off                                 atomic.Bool
