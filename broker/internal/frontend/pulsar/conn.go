@@ -46,6 +46,7 @@ func (s *listener) serve(nc *server.Client) {
 	c := &conn{server: s, nc: nc, memory: server.Account{Budget: s.Memory},
 		pending: semaphore.NewWeighted(pendingBytesMax), requests: semaphore.NewWeighted(requestsMax)}
 	c.ctx, c.cancel = context.WithCancel(api.WithListener(s.Stopping, nc.Listener))
+	nc.OnDisconnect(func(error) { c.cancel() })
 	defer c.memory.Close()
 	defer c.tasks.Wait()
 	defer c.cancel()
