@@ -456,7 +456,7 @@ bench-tiering: build ## Benchmark tiered storage and backups on SeaweedFS; ARGS=
 	@$(GO) build -o bin/benchtiering ./scripts/bench/tiering
 	@weed=$$(./scripts/verify/seaweedfs) && ./bin/benchtiering -flotilla bin/flotilla -weed "$$weed" $(ARGS)
 
-bench-mirror: build ## Compare a mirror's throughput and lag with MirrorMaker 2 (needs Java)
+bench-mirror: build ## Compare a mirror's throughput and lag with MirrorMaker 2 (needs Java and 10 GB of disk)
 	@./scripts/conformance/kafka/setup
 	@$(MIRROR_TEST) -run '^$$' -bench . -benchtime 1x $(ARGS)
 

@@ -25,7 +25,7 @@ var chartPanels = []chartPanel{
 	{keyedRateLabel + ", end to end, p50", "Fast disk, 5,000 records/s", latencyDetail},
 	{narrowLabel, "Volumes of 600 IOPS, 100 partitions", rateDetail},
 	{wideLabel, "Volumes of 600 IOPS, 1,000 partitions", rateDetail},
-	{gp3Label, "Volumes like gp3, 1,000 partitions", rateDetail},
+	{lightLabel + ", p50", "Volumes of 600 IOPS, 500 records/s", latencyDetail},
 	{besideLabel + ", p50", "Volumes of 600 IOPS, 500 records/s beside a replay", latencyDetail},
 }
 

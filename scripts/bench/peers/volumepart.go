@@ -123,7 +123,10 @@ func (c volumeCluster) measure(ctx context.Context, r *run) error {
 // that makes many small requests.
 func (r *run) volumeWarmPass(ctx context.Context, length time.Duration) error {
 	return r.withKeyedTopic(ctx, func(topic string) error {
-		if _, err := r.runKeyed(ctx, topic, 0, defaultBatchBytes, millis(length/4)); err != nil {
+		const recordsMax = 1_000_000 // bounds the memory of the volumes
+		full := keyedLoad{topic: topic, timed: millis(length / 4), batchBytes: defaultBatchBytes, clients: keyedClients,
+			recordsMax: recordsMax}
+		if _, err := r.followLoad(ctx, r.newKeyedOutput(), full); err != nil {
 			return err
 		}
 		_, err := r.runKeyed(ctx, topic, lightRate, defaultBatchBytes, millis(length*3/4))
