@@ -102,7 +102,12 @@ func (k *kafkaClient) moveToSpare(ctx context.Context, topic string) (replicas i
 	}
 	moves := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: topic}
 	for _, p := range t.Partitions {
-		if place := p.Partition % (servers + 1); place < servers {
+		switch place := p.Partition % (servers + 1); {
+		case place == servers:
+		case slices.Contains(p.Replicas, spare+1): // Flotilla has begun that move by itself
+			replicas++
+		default:
+			replicas++
 			p.Replicas[place] = spare + 1
 			moves.Partitions = append(moves.Partitions,
 				kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: p.Partition, Replicas: p.Replicas})
@@ -117,10 +122,14 @@ func (k *kafkaClient) moveToSpare(ctx context.Context, topic string) (replicas i
 	err = kerr.ErrorForCode(resp.ErrorCode)
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			err = errors.Join(err, kerr.ErrorForCode(p.ErrorCode))
+			refusal := kerr.ErrorForCode(p.ErrorCode)
+			if refusal != nil && p.ErrorMessage != nil {
+				refusal = fmt.Errorf("%w %s", refusal, *p.ErrorMessage)
+			}
+			err = errors.Join(err, refusal)
 		}
 	}
-	return len(moves.Partitions), err
+	return replicas, err
 }
 
 // awaitInSync waits until server i is ready and has so many replicas of a topic in sync, and no replica is moving.
