@@ -72,9 +72,28 @@ func (at target) measure(b *testing.B) {
 		b.Run("rate="+rate, func(b *testing.B) {
 			out := clienttest.Output(b, at.perf(b, "produce", "--admin-url", at.admin, "--partitions", "3", "--rate", rate,
 				"--memory-limit", "8M", "--test-duration", strconv.Itoa(*seconds), "--warmup-time", strconv.Itoa(*seconds/2)))
-			b.ReportMetric(figure(b, out, `(\d+) records sent`)/float64(*seconds), "msg/s")
+			b.ReportMetric(warmRate(b, out), "msg/s")
 			b.ReportMetric(figure(b, out, `med: +([\d.]+)`), "p50-ms")
 			b.ReportMetric(figure(b, out, ` 99pct: +([\d.]+)`), "p99-ms")
 		})
 	}
+}
+
+// warmRate returns the mean of the later half of the rates that pulsar-perf prints every 10 s. Its summary would count
+// the warm-up too.
+func warmRate(b *testing.B, output string) (mean float64) {
+	lines := regexp.MustCompile(`Throughput produced:.*? ([\d.]+) msg/s`).FindAllStringSubmatch(output, *seconds/10)
+	if len(lines) == 0 {
+		b.Fatalf("-seconds must be more than 10, and there is no rate in:\n%s", output)
+	}
+	skipped := len(lines) / 2
+	for i, line := range lines {
+		b.Log(line[0])
+		rate, err := strconv.ParseFloat(line[1], 64)
+		clienttest.Must(b, err)
+		if i >= skipped {
+			mean += rate / float64(len(lines)-skipped)
+		}
+	}
+	return mean
 }
