@@ -35,6 +35,12 @@ var unavoidable = []rule{
 		text: "after a lone refusal: .*OUT_OF_ORDER_SEQUENCE_NUMBER",
 	},
 	{
+		reason: "franz-go stops looking for its coordinator after two refused connections, and knows a stopped broker " +
+			"twice: as a seed, and from the metadata.",
+		applications: "kafka-franz-go.*", events: stopEvents, harms: []harm{failure},
+		text: "^unable to join group session: unable to dial: .*connection refused",
+	},
+	{
 		reason:       "Paho disconnects without acknowledging the message that it is handling.",
 		applications: "mqtt.*", events: "deployment", harms: []harm{duplicate}, text: "redelivered",
 	},
