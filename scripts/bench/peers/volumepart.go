@@ -119,8 +119,8 @@ func (c volumeCluster) measure(ctx context.Context, r *run) error {
 	return errors.Join(errs...)
 }
 
-// volumeWarmPass has a new topic and new clients, like each row. It runs the keyed load at full speed, and then at a rate
-// that makes many small requests.
+// volumeWarmPass has a new topic and new clients, like each row. It runs the keyed load at full speed, and then at
+// a rate that makes many small requests.
 func (r *run) volumeWarmPass(ctx context.Context, length time.Duration) error {
 	return r.withKeyedTopic(ctx, func(topic string) error {
 		const recordsMax = 1_000_000 // bounds the memory of the volumes

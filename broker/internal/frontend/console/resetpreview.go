@@ -16,8 +16,8 @@ const landingsWait = 5 * time.Second
 // boundsWait bounds the lookups of checkBounds.
 const boundsWait = 3 * time.Second
 
-const countedByOffsets = "These are counts of offsets, which include transaction markers, aborted records and records " +
-	"that compaction has removed."
+const countedByOffsets = "These are counts of offsets, which include transaction markers, aborted records and " +
+	"records that compaction has removed."
 
 // addLandings completes the rows of a reset's preview, one for each of resets, with the timestamp of the record that
 // is read next. soughtMs is replay.NoTime unless the reset is to a time.
