@@ -1,5 +1,7 @@
 package queue
 
+import "github.com/flotilla-log/flotilla/broker/internal/base/buggify"
+
 // A desk keeps the batches of its last read for the next receive. Hundreds of subscriptions would keep hundreds of
 // batches, so under a memory limit all desks of a broker share one allowance. A desk beyond it reads its batch again.
 
@@ -11,6 +13,8 @@ const (
 	// keptRecordCharge is for a decoded record without its data.
 	keptRecordCharge = 96
 )
+
+var forgetRecords = buggify.New("queue-batches", 4)
 
 func (s *shelf) memory() int {
 	if s.bytes == 0 {
@@ -24,6 +28,9 @@ func (s *shelf) memory() int {
 // limitRecords drops the desk's records if they do not fit. A desk that is alone may keep a batch of any size. Only the
 // desk's goroutine calls it.
 func (d *desk) limitRecords() {
+	if forgetRecords.Fires() {
+		d.dropRecords()
+	}
 	if d.t.account == nil {
 		return
 	}

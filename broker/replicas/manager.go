@@ -14,6 +14,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/buggify"
 	"github.com/flotilla-log/flotilla/broker/internal/leaders"
 	"github.com/flotilla-log/flotilla/broker/internal/tables/state"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -86,8 +87,14 @@ type Manager struct {
 // waiting for it, and it was in vain.
 const campaignsAtOnce = 96
 
+// noLogCache leaves a broker without room in its log cache, so that it reads every entry from its files.
+var noLogCache = buggify.New("log-cache", 4)
+
 // New makes the directory of the replicas, and does nothing else before Start.
 func New(cfg Config) (*Manager, error) {
+	if noLogCache.Fires() {
+		cfg.TailCacheBytes = 1
+	}
 	m := &Manager{
 		cfg: cfg, log: cfg.Logger.Named("replicas"), dir: cfg.Dir,
 		openSlots: newOpenSlots(opensAtOnce),

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/base/buggify"
 )
 
 // After a crash, each replica scans its log from its recovery point, and replays it from its checkpoint. The broker
@@ -21,6 +23,9 @@ const (
 	// advancesAtOnce lets replicas share their syncs.
 	advancesAtOnce = 8
 )
+
+// earlyRecoveryPoint makes the replica with the most to read count as if it exceeded the bound alone.
+var earlyRecoveryPoint = buggify.New("recovery-point", 4)
 
 // recoveryCost is what a replica would read after a crash.
 type recoveryCost struct {
@@ -89,6 +94,10 @@ func (m *Manager) recoveryCosts() []recoveryCost {
 		if r := h.Open(); r != nil {
 			costs = append(costs, recoveryCost{h, r.RecoveryBytes()})
 		}
+	}
+	if len(costs) > 0 && earlyRecoveryPoint.Fires() {
+		slices.SortFunc(costs, func(a, b recoveryCost) int { return cmp.Compare(b.bytes, a.bytes) })
+		costs[0].bytes += recoveryBytesMax
 	}
 	return costs
 }

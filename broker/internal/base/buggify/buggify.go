@@ -21,7 +21,7 @@ var (
 	suspended atomic.Int64           // calls of Suspend that have not been resumed
 )
 
-// A Switch fires at random in tests. Its methods are safe for concurrent use.
+// A Switch fires at random in tests. It is safe for concurrent use. A nil Switch never fires.
 type Switch struct {
 	stream uint64 // the hash of the name, so that switches fire independently
 	oneIn  uint64
@@ -39,7 +39,7 @@ func New(name string, oneIn uint64) *Switch {
 // not which goroutine makes them.
 func (s *Switch) Fires() bool {
 	current := seed.Load()
-	if current == nil || suspended.Load() > 0 {
+	if current == nil || s == nil || suspended.Load() > 0 {
 		return false
 	}
 	call := s.asked.Add(1)

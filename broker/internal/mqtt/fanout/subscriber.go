@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/buggify"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -13,6 +14,12 @@ import (
 const (
 	queueBytes      = 2 << 20
 	shortQueueBytes = 16 << 10
+)
+
+// These switches treat a queue as full, and a message as too large for the budget.
+var (
+	fullQueue   = buggify.New("mqtt-full-queue", 16)
+	omitMessage = buggify.New("mqtt-omit", 8)
 )
 
 // Item is a message for one subscriber, with the combined options of the subscriptions that match.
@@ -169,12 +176,13 @@ func (s *Subscriber) offer(c *cursor, sub *mqtt.Subscription, m *mqtt.Message, a
 	case last >= 0 && s.queue[last].Ref == at:
 		s.queue[last].Add(sub)
 	case min(m.QoS, sub.QoS) == 0 && at.Offset < s.start.Connected[at.Partition]:
-	case s.bytes >= s.limit():
+	case s.bytes >= s.limit(), len(s.queue) > 0 && fullQueue.Fires():
 		c.leave()
 		c.from, s.stopped = at.Offset, append(s.stopped, c)
 	default:
 		it := Item{Message: m, Ref: at}
-		if size := state.MessageBytes(m); size > shortQueueBytes && s.limit() == shortQueueBytes {
+		size := state.MessageBytes(m)
+		if size > shortQueueBytes && s.limit() == shortQueueBytes || omitMessage.Fires() {
 			it.Message, it.Omitted = &mqtt.Message{QoS: m.QoS, Retain: m.Retain}, size
 		}
 		s.queue = append(s.queue, it)

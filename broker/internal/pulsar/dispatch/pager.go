@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/buggify"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/cursor"
 	"github.com/flotilla-log/flotilla/broker/wake"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -22,6 +23,8 @@ import (
 
 // never is later than any due time.
 const never = math.MaxInt64
+
+var evictDelayed = buggify.New("pulsar-pages", 4)
 
 // pager is a subscription's work on its pages.
 type pager struct {
@@ -92,6 +95,9 @@ func (s *subscription) page(w *window, at moment) record.Offset {
 // delayedLimit is how many delayed items the subscription may keep. They leave half of the broker's budget and half of
 // the partition's ranges to the messages that are due.
 func (s *subscription) delayedLimit() int {
+	if evictDelayed.Fires() {
+		return 0
+	}
 	broker := s.leader.service
 	room := min((broker.trackedLimit()/2-broker.tracked.Load())/itemBytes, partitionRangesMax/2-s.leader.machine.Ranges())
 	return min(max(s.delayed.Len()+int(room), broker.openMin()/2), broker.delayedMax, s.leader.allowance().ranges/2)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/buggify"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
 	"github.com/flotilla-log/flotilla/broker/service"
@@ -19,6 +20,8 @@ const (
 	// maxParsing limits the schemas that a broker parses or compares at once.
 	maxParsing = 4
 )
+
+var evictedSchema = buggify.New("parsed-schemas", 8)
 
 // parser runs the schema libraries and caches their results. A full cache evicts at random.
 type parser struct {
@@ -52,6 +55,9 @@ func (p *parser) run(ctx context.Context, f func() error) error {
 }
 
 func (p *parser) cached(key fingerprint) *schema.Schema {
+	if evictedSchema.Fires() {
+		return nil
+	}
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return p.parsed[key].schema

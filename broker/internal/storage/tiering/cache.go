@@ -5,6 +5,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/buggify"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
 
@@ -17,6 +18,8 @@ const (
 )
 
 var chunkBuffers = sync.Pool{New: func() any { return new([chunkBytes]byte) }}
+
+var evictChunk = buggify.New("tiered-cache", 4)
 
 type key struct {
 	name  string
@@ -93,6 +96,9 @@ func (c *cache) get(ctx context.Context, k key, size int64, load func(*item)) (*
 func (c *cache) hold(k key, size int64) (it *item, fresh bool, released <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if oldest := c.idle.Front(); oldest != nil && evictChunk.Fires() {
+		c.drop(oldest.Value.(*item))
+	}
 	if it = c.items[k]; it == nil {
 		it, fresh = c.add(k, size), true
 	}
