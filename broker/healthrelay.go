@@ -10,6 +10,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/buggify"
 	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/health"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -44,10 +45,17 @@ type relayState struct {
 	leaders atomic.Pointer[map[transport.GroupID]api.BrokerID]
 }
 
+// needlessRelay is nil unless the broker is built with the tag buggify. A relayed call also depends on the third
+// broker, so the switch is harmless only in tests that inject no faults.
+var needlessRelay *buggify.Switch
+
 // relayVia implements relay.Via.
 func (b *Broker) relayVia(to raft.ServerAddress) raft.ServerAddress {
 	id, ok := metadata.ParseServerAddress(to)
-	if !ok || !b.linkFailed(id) {
+	if !ok {
+		return ""
+	}
+	if !b.linkFailed(id) && !needlessRelay.Fires() {
 		return ""
 	}
 	if via := b.healthyPeer(id); via != api.NoBroker {
