@@ -21,6 +21,9 @@ func (b *Broker) tlsNeeds() secure.Needs {
 	needs.Gossips = slices.ContainsFunc(b.members.Load().Members(), func(m membership.Member) bool {
 		return m.ID != int32(b.cfg.ID) && m.State == membership.Alive
 	})
+	if n := b.nodeRef.Load(); n != nil {
+		needs.Alone = !needs.Gossips && len(n.Latest().Brokers) == 1
+	}
 	for _, addr := range append(slices.Sorted(maps.Values(b.kafkaAddrs())), b.grpcAddr) {
 		if host, _, err := net.SplitHostPort(addr); err == nil {
 			needs.Hosts = append(needs.Hosts, host)
@@ -84,6 +87,9 @@ func (b *Broker) tlsWarnings() []string {
 // logTLSFindings logs the findings that are not among the known ones, and returns all.
 func (b *Broker) logTLSFindings(known []string) []string {
 	all := slices.Concat(b.tlsFindings())
+	if n := b.security.IgnoredCAs(); n > 0 { // not in the status, because a company's bundle may have them for good
+		all = append(all, fmt.Sprintf("%d of the certificates in ca.crt cannot be parsed, and are ignored", n))
+	}
 	for _, line := range all {
 		if !slices.Contains(known, line) {
 			b.log.Warn("the TLS files need attention; a restart is not needed", "dir", b.cfg.TLSDir, "reason", line)

@@ -32,8 +32,7 @@ const (
 	// keysAgain is the least time between two attempts, whatever names of keys strangers make up.
 	keysAgain   = 5 * time.Second
 	keysTimeout = 5 * time.Second
-	// keySetMax bounds a key set in bytes, and keysMax the keys of it that are used: a token without the name of a key
-	// is tried with all of them.
+	// keySetMax bounds a key set in bytes, and keysMax the keys that one token is tried with.
 	keySetMax = 1 << 20
 	keysMax   = 32
 	rsaMin    = 2048 // bits
@@ -65,7 +64,7 @@ func (s *keySet) named(id string) (out []jose.JSONWebKey) {
 			out = append(out, k)
 		}
 	}
-	return out
+	return out[:min(len(out), keysMax)]
 }
 
 // parseLocation takes a file's name or a URL. Keys that come by plain HTTP could be anybody's.
@@ -104,7 +103,7 @@ func openKeys(where string, trusted func() *x509.CertPool, log hclog.Logger) (*k
 	return k, nil
 }
 
-// find returns the keys of that name, or all if the token names none.
+// find returns the keys of that name, or the first keysMax if the token names none.
 func (k *keys) find(ctx context.Context, id string) []jose.JSONWebKey {
 	have := k.now.Load()
 	found := have.named(id)
@@ -204,9 +203,6 @@ func parseKeySet(b []byte) (out []jose.JSONWebKey, err error) {
 		var k jose.JSONWebKey
 		if k.UnmarshalJSON(raw) != nil || k.Use != "" && k.Use != "sig" || !canVerify(k.Key) {
 			continue
-		}
-		if len(out) == keysMax {
-			return nil, fmt.Errorf("there are more than %d keys", keysMax)
 		}
 		out = append(out, k)
 	}

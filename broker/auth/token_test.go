@@ -272,6 +272,18 @@ func TestKeysFromURL(t *testing.T) {
 	age(2 * keysEvery)
 	check("a key that was withdrawn", old, false, 1)
 	check("the one that is left", next, true, 0)
+
+	var many []signer
+	for n := range keysMax + 1 {
+		many = append(many, newSigner(t, strings.Repeat("k", n+1), jose.ES256))
+	}
+	set(keySetOf(t, many...))
+	age(2 * keysEvery)
+	check("a key that a large set withdraws", next, false, 1)
+	check("the last key of that set", many[keysMax], true, 0)
+	if tried := len(a.tokens.keys.now.Load().named("")); tried != keysMax {
+		t.Errorf("a token that names no key is tried with %d", tried)
+	}
 }
 
 func TestTokenConfig(t *testing.T) {

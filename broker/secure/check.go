@@ -20,6 +20,8 @@ type Needs struct {
 	Hosts []string
 	// Gossips says that the gossip keys in use reach another broker.
 	Gossips bool
+	// Alone says that the cluster has no other broker, so nobody asks for the broker's name or for client usage.
+	Alone bool
 }
 
 // ErrHost is why a reload refuses a certificate that may be right after a restart with another advertised host.
@@ -30,7 +32,23 @@ func (i *Identity) Check(needs Needs) error {
 	return cmp.Or(i.current.Load().check(needs, time.Now())...)
 }
 
-// check returns the result of each check that a handshake makes, in a fixed order. One flaw fails only one check.
+// worseThan compares two sets of files by the gravest check that only one of them fails. It returns the error of that
+// check if m is the one, and otherwise nil.
+func (m *material) worseThan(other *material, needs Needs, now time.Time) error {
+	if m.sameTLS(other) {
+		return nil
+	}
+	others := other.check(needs, now)
+	for n, err := range m.check(needs, now) {
+		if (err == nil) != (others[n] == nil) {
+			return err
+		}
+	}
+	return nil
+}
+
+// check returns the result of each check that a handshake makes. One flaw fails only one check. The gravest come
+// first: an expired certificate serves nobody, while one that lacks a host fails only the clients of that host.
 func (m *material) check(needs Needs, now time.Time) []error {
 	chain, untrusted := m.chain(now, x509.ExtKeyUsageAny)
 	trusting := m
@@ -38,10 +56,12 @@ func (m *material) check(needs Needs, now time.Time) []error {
 		trusting = &material{cert: m.cert, cas: x509.NewCertPool()}
 		trusting.cas.AddCert(m.cert.Leaf)
 	}
-	results := []error{checkDates(chain, now), untrusted, checkKey(m.cert.Leaf),
-		trusting.checkUsage(now, x509.ExtKeyUsageServerAuth, "server"),
-		trusting.checkUsage(now, x509.ExtKeyUsageClientAuth, "client")}
-	if needs.Broker != "" {
+	results := []error{checkKey(m.cert.Leaf), checkDates(chain[:1], now), cmp.Or(untrusted, checkDates(chain[1:], now)),
+		trusting.checkUsage(now, x509.ExtKeyUsageServerAuth, "server")}
+	if !needs.Alone {
+		results = append(results, trusting.checkUsage(now, x509.ExtKeyUsageClientAuth, "client"))
+	}
+	if !needs.Alone && needs.Broker != "" {
 		results = append(results, m.cert.Leaf.VerifyHostname(BrokerName(needs.Broker)))
 	}
 	for _, host := range needs.Hosts {

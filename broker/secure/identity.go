@@ -21,7 +21,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -79,15 +78,11 @@ func Open(dir string, mode Mode) (*Identity, error) {
 	return i, nil
 }
 
-// damaged reports whether a bundle has a block that cannot be parsed, which a CertPool skips silently.
-func damaged(bundle []byte) bool {
-	blocks := max(bytes.Count(bundle, []byte("-----BEGIN")), bytes.Count(bundle, []byte("-----END")))
-	for block, rest := pem.Decode(bundle); block != nil; block, rest = pem.Decode(rest) {
-		if _, err := x509.ParseCertificate(block.Bytes); err == nil || block.Type != "CERTIFICATE" {
-			blocks--
-		}
-	}
-	return blocks > 0
+// withPairOf returns the files of m with the certificate of another.
+func (m *material) withPairOf(o *material) *material {
+	mixed := *m
+	mixed.cert = o.cert
+	return &mixed
 }
 
 func (m *material) samePair(o *material) bool {
@@ -98,6 +93,12 @@ func (m *material) sameTLS(o *material) bool { return bytes.Equal(m.bundle, o.bu
 
 // Expires is when the certificate in use ends.
 func (i *Identity) Expires() time.Time { return i.current.Load().cert.Leaf.NotAfter }
+
+// IgnoredCAs counts the certificates in ca.crt that are corrupt, or of a kind that Go does not support.
+func (i *Identity) IgnoredCAs() int {
+	m := i.current.Load()
+	return max(0, bytes.Count(m.bundle, []byte("BEGIN CERTIFICATE-"))-len(m.authorities()))
+}
 
 // Trusted are the authorities of this machine and that of the cluster.
 func (i *Identity) Trusted() *x509.CertPool {

@@ -2,6 +2,7 @@ package secure
 
 import (
 	"bytes"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,7 +10,7 @@ import (
 )
 
 var (
-	errDamaged     = errors.New("a PEM block is incomplete or corrupt")
+	errCutOff      = errors.New("it ends inside a PEM block, and lacks a CA that is in use")
 	errOtherGossip = errors.New("it has none of the keys that the brokers use: restore the current key, " +
 		"and rotate it in steps")
 	errOtherCluster = errors.New("the CA and the gossip key both belong to another cluster")
@@ -18,9 +19,10 @@ var (
 // Reload is ReloadFor without needs.
 func (i *Identity) Reload() (changed bool, err error) { return i.ReloadFor(Needs{}) }
 
-// ReloadFor reads the files again and says whether anything in use has changed. The error names the files that were
-// refused. Their previous contents stay in use, and every call checks them anew, because somebody may be replacing the
-// files one by one. The other files are taken regardless, so that a bad certificate cannot delay the removal of a CA.
+// ReloadFor reads the files again and says whether anything in use has changed. It refuses a file only if the broker
+// would be worse off with it than with the one in use, and the error names those files. Every call compares them anew,
+// because certificates become valid and expire, and somebody may be replacing the files one by one. The other files
+// are taken regardless, so that a bad certificate cannot delay the removal of a CA.
 //
 // The sessions of clients whose CA was removed end only when a further call finds the same ca.crt, because a
 // half-written bundle can be well-formed.
@@ -28,6 +30,7 @@ func (i *Identity) ReloadFor(needs Needs) (changed bool, err error) {
 	old := i.current.Load()
 	r := reload{dir: i.dir, needs: needs, now: time.Now(), old: old, next: *old, refused: map[string]error{}}
 	r.read()
+	r.checkBundle()
 	r.checkGossip()
 	r.checkCertificates()
 	changed = !r.next.sameTLS(old) || !slices.EqualFunc(r.next.gossip, old.gossip, bytes.Equal)
@@ -64,9 +67,23 @@ func (r *reload) read() {
 	r.refused[CAFile] = r.next.readCAs(r.dir)
 	r.refused[CertFile] = r.next.readPair(r.dir)
 	r.refused[GossipFile] = r.next.readGossip(r.dir)
-	if damaged(r.next.bundle) {
-		r.refuseCAs(errDamaged)
+}
+
+// checkBundle refuses a half-written ca.crt. A block that cannot be parsed is no reason to refuse one: a company's
+// bundle may have roots that Go does not support, and the file must still be able to remove a CA.
+func (r *reload) checkBundle() {
+	if !isCutOff(r.next.bundle) || isCutOff(r.old.bundle) {
+		return
 	}
+	kept := r.next.authorities()
+	isLost := func(ca *x509.Certificate) bool { return !slices.ContainsFunc(kept, ca.Equal) }
+	if slices.ContainsFunc(r.old.authorities(), isLost) {
+		r.refuseCAs(errCutOff)
+	}
+}
+
+func isCutOff(bundle []byte) bool {
+	return bytes.LastIndex(bundle, []byte("\n-----BEGIN")) > bytes.LastIndex(bundle, []byte("-----END"))
 }
 
 // refuseCAs, like refusePair, has no effect on a file that is in use already.
@@ -94,38 +111,27 @@ func (r *reload) checkGossip() {
 	}
 	r.next.gossip = r.old.gossip
 	r.refused[GossipFile] = fileError(r.dir, GossipFile, errOtherGossip)
-	if r.regression(&r.next, r.old) != nil { // such files agree with each other, so checkCertificates would take them
+	if r.worse(r.next.withPairOf(r.old), r.old) != nil { // such files agree with each other, and pass checkCertificates
 		r.refuseCAs(errOtherCluster)
 	}
 }
 
-// checkCertificates takes both the CAs and the certificate if it can, or else the CAs, or else the certificate.
+// checkCertificates takes the best combination of the CAs and the certificates. Of equally good ones, it prefers the
+// new CAs, and then the new certificate.
 func (r *reload) checkCertificates() {
-	err := r.regression(&r.next, &r.next)
-	if err == nil {
-		return
-	}
-	if casErr := r.regression(&r.next, r.old); casErr != nil {
-		r.refuseCAs(fmt.Errorf("it would reject this broker's own certificate: %w", casErr))
-		if r.regression(r.old, &r.next) == nil {
-			return
+	both := new(r.next)
+	best := both
+	for _, m := range []*material{both.withPairOf(r.old), r.old.withPairOf(both), r.old} {
+		if r.worse(best, m) != nil {
+			best = m
 		}
 	}
-	r.refusePair(err)
+	if err := r.worse(both.withPairOf(best), best); err != nil {
+		r.refuseCAs(fmt.Errorf("it would reject this broker's own certificate: %w", err))
+	}
+	if !best.samePair(both) {
+		r.refusePair(r.worse(both, best))
+	}
 }
 
-// regression combines the CAs of one material with the certificate of another, and returns the first check that this
-// fails while the files in use pass it. So a single broker can renew a certificate that no other broker would accept.
-func (r *reload) regression(cas, pair *material) error {
-	m := &material{bundle: cas.bundle, cas: cas.cas, cert: pair.cert}
-	if m.sameTLS(r.old) {
-		return nil
-	}
-	before := r.old.check(r.needs, r.now)
-	for n, err := range m.check(r.needs, r.now) {
-		if err != nil && before[n] == nil {
-			return err
-		}
-	}
-	return nil
-}
+func (r *reload) worse(m, than *material) error { return m.worseThan(than, r.needs, r.now) }

@@ -277,6 +277,73 @@ func TestReloadReplacesFlawedFiles(t *testing.T) {
 	}
 }
 
+func TestReloadTakesAFlawedCertificateOnceTheOneInUseExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca := sign(t, nil, asCA)
+		flaws := []certOption{named(BrokerName("1")), named("one.example"), usedFor(x509.ExtKeyUsageServerAuth)}
+		for _, flaw := range flaws {
+			for _, hours := range []struct{ leaf, issuer time.Duration }{{1, 9}, {9, 1}} {
+				issuer := sign(t, ca, asCA, valid(-day, hours.issuer*time.Hour))
+				ending := pairOf(t, sign(t, issuer, valid(-day, hours.leaf*time.Hour)), issuer)
+				old, next := bundleOf(ca).and(ending), pairOf(t, sign(t, ca, flaw))
+				i := old.open(t)
+				if err := next.reload(t, i); err == nil {
+					t.Error("a working certificate was given up")
+				}
+				time.Sleep(2 * time.Hour)
+				noError(t, contents{}.reload(t, i))
+				old.and(next).mustBeUsedBy(t, i)
+			}
+		}
+	})
+}
+
+func TestReloadTakesOnlyTheGoodFileAfterAnExpiry(t *testing.T) {
+	ca := sign(t, nil, asCA)
+	i, renewed := bundleOf(ca).and(pairOf(t, sign(t, ca, valid(-day, -time.Minute)))).open(t), pairOf(t, sign(t, ca))
+	if err := bundleOf(sign(t, nil, asCA)).and(renewed).reload(t, i); err == nil {
+		t.Error("the foreign CA is not refused")
+	}
+	bundleOf(ca).and(renewed).mustBeUsedBy(t, i)
+}
+
+func TestSingleBrokerNeedsNoCertificateForPeers(t *testing.T) {
+	ca := sign(t, nil, asCA)
+	i := bundleOf(ca).and(pairOf(t, sign(t, ca))).open(t)
+	next := pairOf(t, sign(t, ca, named("one.example"), usedFor(x509.ExtKeyUsageServerAuth)))
+	next.writeTo(t, i.dir)
+	_, err := i.ReloadFor(Needs{Broker: "1", Hosts: brokerOne.Hosts, Alone: true})
+	noError(t, err)
+	bundleOf(ca).and(next).mustBeUsedBy(t, i)
+}
+
+func TestUnusableBlockDoesNotKeepARemovedCA(t *testing.T) {
+	ca, leaving := sign(t, nil, asCA), sign(t, nil, asCA)
+	own, removed := bundleOf(ca)[CAFile], bundleOf(leaving)[CAFile]
+	unparsable, cutOff := string(encodeCert(ca.Raw[:100])), removed[:100]
+	for name, c := range map[string]struct {
+		old, next string
+		refused   bool
+	}{
+		"the block stays":          {old: own + unparsable + removed, next: own + unparsable},
+		"the block is new":         {old: own + removed, next: own + unparsable},
+		"the CA is commented out":  {old: own + removed, next: own + "#" + strings.ReplaceAll(removed, "\n", "\n#")},
+		"the CA is partly deleted": {old: removed + own, next: cutOff + "\n" + own},
+		"both files are cut off":   {old: own + removed + cutOff, next: own + cutOff},
+		"the file is half-written": {old: own + removed, next: own + cutOff, refused: true},
+	} {
+		i := contents{CAFile: c.old}.and(pairOf(t, sign(t, ca))).open(t)
+		err := contents{CAFile: c.next}.reload(t, i)
+		trusted := slices.ContainsFunc(i.current.Load().authorities(), leaving.Equal)
+		if trusted != c.refused || (err != nil) != c.refused {
+			t.Errorf("%s: the CA is trusted: %t, after %v", name, trusted, err)
+		}
+		if !c.refused && i.IgnoredCAs() != 1 {
+			t.Errorf("%s: %d CAs are ignored, want 1", name, i.IgnoredCAs())
+		}
+	}
+}
+
 func TestRefusedFileDoesNotDelayARevocation(t *testing.T) {
 	ca, leaked := sign(t, nil, asCA), sign(t, nil, asCA)
 	for _, bad := range []contents{pairOf(t, sign(t, leaked)), {KeyFile: ""}, gossipOf(2)} {
