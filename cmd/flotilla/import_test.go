@@ -74,6 +74,14 @@ func testJSONInput(t *inputTest) {
 	t.says(t.produce(cli.ExitBadData, partly, pages, "--json"), "line 2: record 3: value is required")
 	t.given("{\n\"value\": \"c\",\n\"timestamp\": 1769871845\n}", "produce documents --json", cli.ExitOK, "Unix seconds")
 	t.stored("documents", `1={"k":1} 3={"k":3} =a =b =c `)
+
+	t.topic("formats")
+	t.given("[\n1\n]\n", "produce formats --input-format lines", cli.ExitOK)
+	t.given("[2, 3]", "produce formats --input-format json", cli.ExitOK)
+	t.given("{\n}\nready\n", "produce formats", cli.ExitOK, "line 3: invalid JSON")
+	t.stored("formats", "=[ =1 =] =2 =3 ={ =} =ready ")
+	t.given("", "produce formats --input-format xml", cli.ExitUsage, "auto, lines or json")
+	t.given("", "produce formats --input-format json --csv", cli.ExitUsage, "cannot be combined")
 }
 
 func testOversizedImport(t *inputTest) {

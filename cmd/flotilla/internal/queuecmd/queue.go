@@ -148,7 +148,7 @@ func queueSendCommand(a *cli.App) *cobra.Command {
 		Short: "Send messages from arguments, a file or standard input",
 		Long: `Send each argument as a message, or else each line of --file or standard input. With --csv, each row
 of a CSV or TSV file becomes a JSON object. On success, a quorum has the messages on disk.
-'flotilla produce' has more options for large inputs.`,
+'flotilla produce' reads JSON in the same way, and has more options for large inputs.`,
 		Example: `  echo '{"to":"ada"}' | flotilla queue send mails
   flotilla queue send mails '{"to":"ada"}' '{"to":"bob"}' --header source=signup
   flotilla queue send mails --csv --key-column to -f mails.csv

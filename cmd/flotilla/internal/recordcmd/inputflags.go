@@ -67,6 +67,8 @@ func (o *ProduceOptions) InputFlags() *pflag.FlagSet {
 	fs := pflag.NewFlagSet("input", pflag.ContinueOnError)
 	o.MaxLine = 1 << 20
 	fs.StringVarP(&o.file, "file", "f", "", "read this file; empty or -: standard input")
+	fs.StringVar(&o.inputFormat, "input-format", inputAuto,
+		"lines, or json for a record per value or array element; auto: lines, unless all input is JSON")
 	fs.Var(&o.MaxLine, "max-line-bytes", "reject longer lines and CSV rows")
 	fs.IntVar(&o.FromLine, "from-line", 1, "line number to start at, to resume an earlier run")
 	fs.StringVar(&o.OnError, "on-error", OnErrorStop, "action on a rejected line: stop or skip")
@@ -100,6 +102,10 @@ func (o *ProduceOptions) validateInput() error {
 	}
 	hasSubject := o.keySchema.subject != "" || o.valueSchema.subject != ""
 	switch {
+	case !slices.Contains([]string{inputAuto, inputLines, inputJSON}, o.inputFormat):
+		return cli.UsageErrorf("--input-format %q: use auto, lines or json", o.inputFormat)
+	case o.isCSV && o.inputFormat != inputAuto:
+		return cli.UsageErrorf("--input-format cannot be combined with --csv")
 	case !o.isCSV && (o.csv.isSet() || o.key.column != ""):
 		return cli.UsageErrorf("--key-column, --timestamp-column, --delimiter, --header-line, --columns, --quoting, " +
 			"--pad-rows, --null, --time-format, --time-zone and --decimal-mark need --csv")

@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 )
 
-// probeBytesMax is how much valid JSON proves that the input is a document.
-const probeBytesMax = 64 << 10
-
-var errValueTooLong = errors.New("the JSON value is too long")
+var (
+	errValueTooLong = errors.New("the JSON value is too long")
+	errNotJSON      = errors.New("invalid JSON")
+	errCutOff       = errors.New("the input ends inside a value")
+)
 
 // jsonDocument reads JSON that spans lines, one value at a time. An array at the top level stands for its elements. The
 // document ends with the first line at whose end all brackets are closed, and it never reads beyond that line.
@@ -24,6 +24,7 @@ type jsonDocument struct {
 	err     error        // of lines, or errValueTooLong
 
 	begun, inArray bool
+	followed       bool // the line on which the latest value ends has more than commas and closing brackets after it
 }
 
 // piece is a line of the input, or a value of a document.
@@ -33,9 +34,11 @@ type piece struct {
 	more bool // another piece begins on that line
 }
 
-func newJSONDocument(lines *lookahead) *jsonDocument {
+// newJSONDocument takes the line that was read last.
+func newJSONDocument(lines *lookahead, first []byte) *jsonDocument {
 	d := &jsonDocument{lines: lines}
 	d.decoder = json.NewDecoder(d)
+	d.add(first)
 	return d
 }
 
@@ -56,12 +59,16 @@ func (d *jsonDocument) readLine() error {
 		return fmt.Errorf("%w: more than %d bytes (--max-line-bytes)", errValueTooLong, d.lines.lines.max)
 	}
 	if err == io.EOF {
-		return io.ErrUnexpectedEOF
+		return fmt.Errorf("%w: %w", errNotJSON, errCutOff)
 	}
+	d.add(line)
+	return err
+}
+
+func (d *jsonDocument) add(line []byte) {
 	d.size += len(line) + 1
 	d.unread.Write(bytes.TrimSuffix(line, []byte(ctrlZ)))
 	d.unread.WriteByte('\n')
-	return err
 }
 
 // peek returns the next byte of the current line that is neither space nor one of skipped.
@@ -77,7 +84,7 @@ func (d *jsonDocument) peek(skipped string) (byte, bool) {
 	}
 }
 
-// next returns a value without its indentation, or io.EOF. Any other error is final.
+// next returns a value with its indentation, or io.EOF. Any other error is final.
 func (d *jsonDocument) next() (piece, error) {
 	d.size = 0
 	var raw json.RawMessage
@@ -88,14 +95,15 @@ func (d *jsonDocument) next() (piece, error) {
 	if err == io.EOF {
 		return piece{}, err
 	}
-	if err != nil {
-		return piece{}, fmt.Errorf("line %d: reading JSON that spans lines: %w", d.lines.number, err)
+	if _, isSyntax := errors.AsType[*json.SyntaxError](err); isSyntax {
+		err = fmt.Errorf("%w: %w", errNotJSON, err)
 	}
-	var compact bytes.Buffer
-	err = json.Compact(&compact, raw)
+	if err != nil {
+		return piece{}, fmt.Errorf("line %d: %w", d.lines.number, err)
+	}
 	line := d.lines.number - bytes.Count(raw, []byte("\n"))
-	_, followed := d.peek(",]")
-	return piece{text: compact.Bytes(), line: line, more: followed && line == d.lines.number}, err
+	_, d.followed = d.peek(",]")
+	return piece{text: raw, line: line, more: d.followed && line == d.lines.number}, nil
 }
 
 // seekValue steps over the brackets of top-level arrays.
@@ -121,48 +129,35 @@ const ctrlZ = "\x1a"
 
 func trimBlank(line []byte) []byte { return bytes.Trim(line, " \t\r"+ctrlZ) }
 
-// preamble matches what people leave above JSON: a blank line, a comment or a Markdown fence.
-var preamble = regexp.MustCompile("^($|//|/\\*|```)")
+// lineKind says what a line is to JSON.
+type lineKind int
 
-// peekText returns the next line, and leaves it unread. With skipPreamble, it looks past such lines without waiting.
-func peekText(lines *lookahead, skipPreamble bool) []byte {
-	lines.mark()
-	defer lines.rewind()
+const (
+	textLine lineKind = iota
+	blankLine
+	wholeLine   // it ends every value that it begins
+	openingLine // it is the valid beginning of an object or an array, and lacks the end
+)
+
+func kindOf(line []byte) lineKind {
+	line = trimBlank(line)
+	switch {
+	case len(line) == 0:
+		return blankLine
+	case json.Valid(line):
+		return wholeLine
+	case line[0] != '{' && line[0] != '[':
+		return textLine
+	}
+	d := json.NewDecoder(io.MultiReader(bytes.NewReader(line), bytes.NewReader([]byte("\n"))))
 	for {
-		line, err := lines.next()
-		line = trimBlank(line)
-		looksFurther := skipPreamble && preamble.Match(line) && lines.ready()
-		if err != nil || !looksFurther {
-			return bytes.Clone(line)
-		}
-	}
-}
-
-// opensJSON reports whether a line is the valid beginning of an object or an array, and lacks its end.
-func opensJSON(line []byte) bool {
-	if len(line) == 0 || line[0] != '{' && line[0] != '[' {
-		return false
-	}
-	text := io.MultiReader(bytes.NewReader(line), bytes.NewReader([]byte("\n")))
-	return errors.Is(json.NewDecoder(text).Decode(new(json.RawMessage)), io.ErrUnexpectedEOF)
-}
-
-// probeDocument returns the reason why the next lines are no document, and leaves them unread. If the input may be a
-// slow stream, it waits only for the first value after the first line.
-func probeDocument(lines *lookahead, mayBeStream bool) error {
-	lines.mark()
-	defer lines.rewind()
-	for d := newJSONDocument(lines); lines.at < probeBytesMax; {
-		_, err := d.next()
-		isEnough := mayBeStream && d.inArray && lines.number > lines.markedAt+1
-		switch {
-		case err == io.EOF, errors.Is(err, errValueTooLong):
-			return nil
+		switch err := d.Decode(new(json.RawMessage)); {
+		case err == io.EOF:
+			return wholeLine
+		case errors.Is(err, io.ErrUnexpectedEOF):
+			return openingLine
 		case err != nil:
-			return err
-		case isEnough && !lines.ready():
-			return nil
+			return textLine
 		}
 	}
-	return nil
 }

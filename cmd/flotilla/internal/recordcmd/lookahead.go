@@ -1,51 +1,108 @@
 package recordcmd
 
-import "bytes"
+import (
+	"bytes"
+	"errors"
+)
 
-// lookahead reads lines, and can return to a marked one. Its user bounds how far it reads while a mark is set.
+// lookaheadBytesMax bounds the lines that are read ahead to find out whether the input is JSON.
+const lookaheadBytesMax = 4 << 20
+
+// errLookaheadLimit says that the input goes on, but that a lookahead may neither hold more of it nor wait longer.
+var errLookaheadLimit = errors.New("the limit of the lookahead is reached")
+
+// lookahead reads lines, and holds them until they are released, so that they can be read again.
 type lookahead struct {
 	lines  *lineReader
 	number int // of the line returned last
 
-	marked   bool
-	markedAt int    // number when the mark was set
-	held     []byte // lines that were read ahead, each with a newline
-	at       int    // of the next line in held
-	heldErr  error  // what followed them
+	held     []byte    // lines, each with a newline
+	last, at int       // where in held the line returned last begins, and the next one
+	released int       // the number of the line before held
+	failure  *lineRead // the error that followed held
+	failed   bool      // next has returned that error
+
+	limited  bool            // next stops at lookaheadBytesMax
+	deadline <-chan struct{} // next stops waiting when it is closed; nil: never
+	pending  chan lineRead   // a read that has missed the deadline, and owns lines until it has sent its result
 }
 
-// next is that of a lineReader.
-func (l *lookahead) next() (line []byte, err error) {
-	if l.at < len(l.held) {
-		line, _, _ = bytes.Cut(l.held[l.at:], []byte("\n"))
-		l.at += len(line) + 1
-		l.number++
-		return line, nil
-	}
-	err = l.heldErr
-	if err == nil {
-		line, err = l.lines.next()
-	}
-	l.number = l.lines.number
-	switch {
-	case !l.marked:
-		l.heldErr = nil
-	case err != nil:
-		l.heldErr = err
-	default:
-		l.held = append(append(l.held, line...), '\n')
-		l.at = len(l.held)
-	}
-	return line, err
+// lineRead is the result of lineReader.next.
+type lineRead struct {
+	line   []byte
+	number int
+	err    error
 }
 
-// ready reports whether next returns without waiting for input.
-func (l *lookahead) ready() bool { return l.at < len(l.held) || csvLines{l.lines}.Ready() }
-
-func (l *lookahead) mark() {
-	l.held, l.at = l.held[l.at:], 0
-	l.marked, l.markedAt = true, l.number
+// next is that of a lineReader, but repeats an error until that is released.
+func (l *lookahead) next() ([]byte, error) {
+	if l.at == len(l.held) && l.failure == nil {
+		read := l.read()
+		switch {
+		case errors.Is(read.err, errLookaheadLimit):
+			return nil, read.err
+		case read.err == nil:
+			l.held = append(append(l.held, read.line...), '\n')
+		default:
+			l.failure = new(read)
+		}
+	}
+	if l.at == len(l.held) {
+		l.number, l.failed = l.failure.number, true
+		return nil, l.failure.err
+	}
+	line, _, _ := bytes.Cut(l.held[l.at:], []byte("\n"))
+	l.last, l.at = l.at, l.at+len(line)+1
+	l.number++
+	return line, nil
 }
 
-// rewind returns to the mark, and removes it.
-func (l *lookahead) rewind() { l.marked, l.number, l.at = false, l.markedAt, 0 }
+func (l *lookahead) read() lineRead {
+	if l.limited && l.isFull() {
+		return lineRead{err: errLookaheadLimit}
+	}
+	if l.pending == nil && (l.deadline == nil || csvLines{l.lines}.Ready()) {
+		return readLine(l.lines)
+	}
+	if l.pending == nil {
+		l.pending = make(chan lineRead, 1)
+		go func(to chan<- lineRead) { to <- readLine(l.lines) }(l.pending) // it ends with the input or the process
+	}
+	select {
+	case read := <-l.pending:
+		l.pending = nil
+		return read
+	case <-l.deadline:
+		return lineRead{err: errLookaheadLimit}
+	}
+}
+
+func readLine(lines *lineReader) lineRead {
+	line, err := lines.next()
+	return lineRead{line, lines.number, err}
+}
+
+func (l *lookahead) isFull() bool { return len(l.held) > lookaheadBytesMax }
+
+// release forgets what next has returned.
+func (l *lookahead) release() {
+	if l.at == len(l.held) {
+		l.held = l.held[:0]
+	} else {
+		l.held = l.held[l.at:]
+	}
+	if l.failed {
+		l.failure = nil
+	}
+	l.released = l.number
+	l.rewind()
+}
+
+// releaseEarlier forgets the lines before the one that next has returned last.
+func (l *lookahead) releaseEarlier() {
+	l.held, l.at, l.last = l.held[l.last:], l.at-l.last, 0
+	l.released = l.number - 1
+}
+
+// rewind returns to the first line that is not released.
+func (l *lookahead) rewind() { l.number, l.last, l.at, l.failed = l.released, 0, 0, false }

@@ -25,6 +25,8 @@ import (
 
 type ProduceOptions struct {
 	file, encoding  string
+	regular         *io.SectionReader // the input, if it is a regular file
+	inputFormat     string
 	isCSV           bool
 	csv             csvOptions
 	key             keyOptions
@@ -69,7 +71,10 @@ const bufferBytes = 64 << 20
 const flushTimeout = 5 * time.Second
 
 const produceLong = `Produce one record per line of standard input or a file. gzip input is decompressed automatically.
-Input that begins with indented JSON gives one record per object or array element.
+
+If the whole input is JSON, an indented object is one record, and an indented array gives one per element.
+A pipe is judged by one second or 4MiB of it. If it stops being JSON later, the rest is read as lines, with
+a warning. --input-format lines never looks for JSON; json requires it, and also splits arrays on one line.
 
 Records have no key without --key, --key-json, --key-separator or --key-regex. The value is the
 line without its line ending (LF or CRLF); with --key-separator, it is the text after the separator.
@@ -309,6 +314,10 @@ func RunProduce(ctx context.Context, a *cli.App, topic string, o ProduceOptions)
 		return err
 	}
 	defer func() { _ = in.Close() }()
+	o.regular = regularFile(in)
+	if o.file == "" || o.file == "-" {
+		o.regular = regularFile(a.Stdin)
+	}
 	if !signal.Ignored(syscall.SIGHUP) { // under nohup, the command outlives its terminal
 		var stop context.CancelFunc
 		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)

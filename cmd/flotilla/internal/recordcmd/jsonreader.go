@@ -1,0 +1,85 @@
+package recordcmd
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+)
+
+// jsonReader divides input that consists of JSON into pieces. It skips blank lines, and leaves a line of whole values
+// as it is. After errNotJSON, the lookahead holds the lines that no piece has covered.
+type jsonReader struct {
+	lines       *lookahead
+	splitsLines bool // a line of whole values is a document like any other
+	keepsLines  bool // no line is released
+
+	document    *jsonDocument // nil between documents
+	hadDocument bool
+	hadValue    bool // next has returned a value of a document
+}
+
+// next returns a piece that the caller may keep, with the errors of a lineReader.
+func (j *jsonReader) next() (piece, error) {
+	p, err := j.read()
+	if err != nil || j.document == nil {
+		p.text = bytes.Clone(p.text)
+		return p, err
+	}
+	j.hadValue = true
+	var compact bytes.Buffer
+	err = json.Compact(&compact, p.text)
+	p.text = compact.Bytes()
+	return p, err
+}
+
+// check reads to the first error that is final, which is io.EOF if all input is JSON.
+func (j *jsonReader) check() error {
+	for {
+		_, err := j.read()
+		isSkipped := errors.Is(err, errLineTooLong) && !j.keepsLines
+		if err != nil && !isSkipped {
+			return err
+		}
+	}
+}
+
+func (j *jsonReader) read() (piece, error) {
+	for {
+		if j.document != nil {
+			p, err := j.document.next()
+			if err == nil {
+				j.release(j.document.followed)
+			}
+			if err != io.EOF {
+				return p, err
+			}
+			j.document = nil
+			j.release(false)
+		}
+		line, err := j.lines.next()
+		p := piece{text: line, line: j.lines.number}
+		switch kind := kindOf(line); {
+		case err != nil, kind == wholeLine && !j.splitsLines:
+			j.release(false)
+			return p, err
+		case kind == textLine && !j.splitsLines:
+			return p, fmt.Errorf("line %d: %w", p.line, errNotJSON)
+		case kind != blankLine:
+			j.document, j.hadDocument = newJSONDocument(j.lines, line), true
+		case j.lines.isFull():
+			j.release(false)
+		}
+	}
+}
+
+func (j *jsonReader) release(exceptLast bool) {
+	switch {
+	case j.keepsLines:
+	case exceptLast:
+		j.lines.releaseEarlier()
+	default:
+		j.lines.release()
+	}
+}
