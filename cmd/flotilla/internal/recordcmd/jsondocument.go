@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 )
 
 var (
@@ -73,15 +75,22 @@ func (d *jsonDocument) add(line []byte) {
 
 // peek returns the next byte of the current line that is neither space nor one of skipped.
 func (d *jsonDocument) peek(skipped string) (byte, bool) {
-	rest, skip := io.MultiReader(d.decoder.Buffered(), bytes.NewReader(d.unread.Bytes())), []byte(" \t\r\n"+skipped)
-	for b := make([]byte, 1); ; {
-		if _, err := io.ReadFull(rest, b); err != nil {
-			return 0, false
+	counts := func(b byte) bool {
+		return strings.IndexByte(" \t\r\n", b) < 0 && strings.IndexByte(skipped, b) < 0
+	}
+	buffered, b := d.decoder.Buffered(), make([]byte, 1)
+	for {
+		if n, _ := buffered.Read(b); n == 0 {
+			break
 		}
-		if !bytes.Contains(skip, b) {
+		if counts(b[0]) {
 			return b[0], true
 		}
 	}
+	if at := slices.IndexFunc(d.unread.Bytes(), counts); at >= 0 {
+		return d.unread.Bytes()[at], true
+	}
+	return 0, false
 }
 
 // next returns a value with its indentation, or io.EOF. Any other error is final.

@@ -43,6 +43,7 @@ type pieceReader struct {
 
 	isJSONFile bool // by its name
 	undecided  bool
+	warned     bool        // that the input only begins like JSON
 	json       *jsonReader // nil while lines are read
 }
 
@@ -145,6 +146,7 @@ func (r *pieceReader) decide() error {
 	case claimsJSON && onlyBrackets.Match(first):
 		return fmt.Errorf("%w; correct the file or, %s", err, useLines)
 	case claimsJSON || spansLines || kindOf(first) == openingLine:
+		r.warned = true
 		cli.Printf(r.warnings, "warning: %v; each line is read by itself\n", err)
 	}
 	return nil

@@ -45,8 +45,8 @@ func (s *lineSource) next() (entry, error) {
 		return e, finalError(err)
 	}
 	e.record, e.err = s.toRecord(p.text)
-	guessedLines := s.pieces.json == nil && s.pieces.options.inputFormat == inputAuto
-	if e.err == nil && e.line == 1 && guessedLines && startsArray(p.text) {
+	needsAdvice := s.pieces.json == nil && !s.pieces.warned && s.pieces.options.inputFormat == inputAuto
+	if e.err == nil && e.line == 1 && needsAdvice && startsArray(p.text) {
 		cli.Printf(s.pieces.warnings, "warning: line 1: %v, or pass --input-format json\n", errArray)
 	}
 	return e, nil
