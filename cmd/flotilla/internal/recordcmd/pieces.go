@@ -34,7 +34,7 @@ const useLines = "to store each line as it is, pass --input-format lines"
 // pieceReader divides the input into lines or, if the whole input is JSON, into values.
 //
 // A line that is a whole value is one piece either way, so the choice waits for the first other line. A regular file
-// is then checked to its end. A stream may have no end, so it is judged by what the lookahead sees. If it stops being
+// is then checked to its end. A stream may have no end, so only the lookahead checks it. If it stops being
 // JSON later, the rest is read as lines.
 type pieceReader struct {
 	options  *ProduceOptions

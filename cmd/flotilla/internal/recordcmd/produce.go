@@ -73,7 +73,7 @@ const flushTimeout = 5 * time.Second
 const produceLong = `Produce one record per line of standard input or a file. gzip input is decompressed automatically.
 
 If the whole input is JSON, an indented object is one record, and an indented array gives one per element.
-A pipe is judged by one second or 4MiB of it. If it stops being JSON later, the rest is read as lines, with
+A pipe is checked for one second or 4MiB. If it stops being JSON later, the rest is read as lines, with
 a warning. --input-format lines never looks for JSON; json requires it, and also splits arrays on one line.
 
 Records have no key without --key, --key-json, --key-separator or --key-regex. The value is the
