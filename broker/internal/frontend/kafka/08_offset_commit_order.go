@@ -5,8 +5,6 @@ import (
 	"hash/maphash"
 	"slices"
 	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -14,26 +12,25 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
-// A client may close a connection on which commits still wait. They must be stored, because they may be its last. They
-// must not replace what it commits on another connection afterwards. So a commit waits for the other connections of
-// its committer:
+// A client may close a connection on which commits still wait. They are stored, because they may be its last, unless
+// it commits on another connection first:
 //
-//  1. It waits until those that the client has closed have served all their requests.
-//  2. If it is the committer's first on its connection, it also waits for the commits that the open ones have begun.
-//     The client may have closed one of them without the broker's knowledge.
-//  3. A connection does not begin to wait once another one waits for its end. So no two wait for each other.
+//  1. A commit on an open connection supersedes those for the same partitions that its committer's closed connections
+//     have not begun yet. They are dropped.
+//  2. It follows the commits that those connections have begun. A committer's first commit on a connection also follows
+//     the commits that its open connections have begun, because the client may have given one of them up.
 //
-// The members of a group never wait for one another, because the coordinator refuses the commits of a former member.
+// A close does not arrive through a full socket. The commits in that socket can replace a later one, as in Kafka.
+// The members of a group do not affect one another, because the coordinator refuses the commits of a former member.
 
 const (
 	// committersMax bounds the committers that a connection is listed for. Beyond it, the oldest is dropped.
 	committersMax = 16
-	// closedWait is how long a closed connection is still read and answered while a commit waits for it. It may be stuck
-	// in a JoinGroup, or behind its quota.
-	closedWait = 5 * time.Second
+	// supersededMax bounds the partitions that a source remembers as superseded. At that number, all are.
+	supersededMax = 1024
 )
 
-// committer is who commits. It includes the principal, so that no user can delay another.
+// committer is who commits. It includes the principal, so that no user can supersede another.
 type committer struct {
 	principal     api.Principal
 	group, member uint64 // hashes, because the coordinator has not checked the lengths yet
@@ -41,53 +38,54 @@ type committer struct {
 
 var committerSeed = maphash.MakeSeed()
 
-// committers has the connections of each committer. A slice in it is replaced, and never changed.
+// committers has the sources of each committer. A slice in it is replaced, and never changed.
 type committers struct {
-	mu    sync.Mutex
-	conns map[committer][]*conn
+	mu      sync.Mutex
+	sources map[committer][]*commitSource
 }
 
-// commitOrder is a connection's part in the order of commits.
-type commitOrder struct {
-	listed  []committer // belongs to conn.process
-	awaited bool        // guarded by committers.mu
-	// latest is closed when all the commits that the connection has begun have an outcome.
-	latest atomic.Pointer[chan struct{}]
-	// ended is closed when the connection will store no more commits.
-	ended chan struct{}
+// commitSource stands for the commits of one committer on one connection.
+type commitSource struct {
+	conn *conn
+	who  committer
+
+	mu         sync.Mutex
+	superseded map[uint64]bool // by partitionHashes
+	latest     chan struct{}   // closed when all the commits that were begun have an outcome; nil before the first
 }
 
-// beginCommit waits for the commits that must precede a request. conn.release ends what it begins.
-//
-// It returns false for the first commit of a connection that has failed. No other connection has waited for this one,
-// so the client may have stored a later offset already.
+// beginCommit returns false if a commit must be dropped, because it could replace a later one. Its client has gone
+// then. conn.release ends what beginCommit begins.
 func (c *conn) beginCommit(r *request, req *kmsg.OffsetCommitRequest) (inOrder bool) {
-	wasListed := len(c.order.listed) > 0
+	if len(c.commitSources) == 0 && c.writeFailed() { // the connection was not listed, so nothing could supersede it
+		return false
+	}
 	who := committer{c.session.Principal, maphash.String(committerSeed, req.Group),
 		maphash.String(committerSeed, req.MemberID)}
-	conns, first := c.s.committers.add(c, who)
-	var closed []*conn
+	own, all, first := c.s.committers.add(c, who)
 	var begun []chan struct{}
-	for _, other := range conns {
-		switch latest := other.order.latest.Load(); {
-		case other == c:
-		case other.hungUp(first):
-			closed = append(closed, other)
-		case first && latest != nil:
-			begun = append(begun, *latest)
+	for _, other := range all {
+		if other == own {
+			continue
+		}
+		closed := other.conn.hungUp(first)
+		if closed && !c.hungUp(true) {
+			other.supersede(req)
+		}
+		if closed || first {
+			begun = other.appendLatest(begun)
 		}
 	}
-	c.awaitClosed(closed)
 	c.awaitBegun(begun)
-	committed := make(chan struct{})
-	r.committed = committed
-	c.order.latest.Store(&committed)
-	if wasListed {
-		return true
-	}
+	r.committed = make(chan struct{})
+	return own.begin(req, r.committed)
+}
+
+// writeFailed waits for the earlier answers, and reports whether one of them could not be sent.
+func (c *conn) writeFailed() bool {
 	c.awaitAnswers()
-	defer c.inflight.Release(1) // the request takes its place later
-	return !c.writesEnded
+	defer c.inflight.Release(1)
+	return c.writesEnded
 }
 
 // hungUp reports whether the client has gone. Unless exact is set, it saves the system call while read would notice.
@@ -96,25 +94,6 @@ func (c *conn) hungUp(exact bool) bool {
 		return true
 	}
 	return (exact || !c.listening.Load()) && server.HungUp(c.nc)
-}
-
-func (c *conn) awaitClosed(closed []*conn) {
-	if len(closed) == 0 {
-		return
-	}
-	if allowed := c.s.committers.beginWait(c, closed); !allowed {
-		return
-	}
-	ctx, cancel := context.WithTimeout(c.s.aborting, closedWait)
-	defer cancel()
-	for _, other := range closed {
-		select {
-		case <-other.order.ended:
-		case <-ctx.Done():
-			other.close()
-			<-other.order.ended // only its calls to the broker remain, and each has a timeout
-		}
-	}
 }
 
 func (c *conn) awaitBegun(begun []chan struct{}) {
@@ -131,51 +110,94 @@ func (c *conn) awaitBegun(begun []chan struct{}) {
 	}
 }
 
-// add lists a connection for a committer, and returns all that are listed. first says that this one is new.
-func (t *committers) add(c *conn, who committer) (conns []*conn, first bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if slices.Contains(c.order.listed, who) {
-		return t.conns[who], false
+// partitionHashes identifies the partitions of a commit, whose topic names can have any length.
+func partitionHashes(req *kmsg.OffsetCommitRequest) (hashes []uint64) {
+	for _, t := range req.Topics {
+		topic := maphash.String(committerSeed, t.Topic) ^ maphash.Bytes(committerSeed, t.TopicID[:])
+		for _, p := range t.Partitions {
+			hashes = append(hashes, topic+uint64(p.Partition))
+		}
 	}
-	if len(c.order.listed) == committersMax {
-		t.unlist(c, c.order.listed[0])
-		c.order.listed = slices.Delete(c.order.listed, 0, 1)
-	}
-	if t.conns == nil {
-		t.conns = map[committer][]*conn{}
-	}
-	c.order.listed = append(c.order.listed, who)
-	t.conns[who] = append(slices.Clip(t.conns[who]), c)
-	return t.conns[who], true
+	return hashes
 }
 
-// beginWait reports whether c may wait for the end of other connections, and notes that it does.
-func (t *committers) beginWait(c *conn, others []*conn) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if c.order.awaited {
+func (s *commitSource) supersede(later *kmsg.OffsetCommitRequest) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.superseded == nil {
+		s.superseded = map[uint64]bool{}
+	}
+	for _, p := range partitionHashes(later) {
+		if len(s.superseded) < supersededMax {
+			s.superseded[p] = true
+		}
+	}
+}
+
+// isSuperseded needs s.mu.
+func (s *commitSource) isSuperseded(req *kmsg.OffsetCommitRequest) bool {
+	if len(s.superseded) == 0 {
 		return false
 	}
-	for _, other := range others {
-		other.order.awaited = true
+	return len(s.superseded) == supersededMax ||
+		slices.ContainsFunc(partitionHashes(req), func(p uint64) bool { return s.superseded[p] })
+}
+
+func (s *commitSource) appendLatest(begun []chan struct{}) []chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.latest == nil {
+		return begun
 	}
+	return append(begun, s.latest)
+}
+
+// begin is called after a commit has waited for others, so no two commits wait for each other.
+func (s *commitSource) begin(req *kmsg.OffsetCommitRequest, committed chan struct{}) (allowed bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.isSuperseded(req) {
+		return false
+	}
+	s.latest = committed
 	return true
+}
+
+// add lists a connection for a committer, and returns its source among all. first says that the source is new.
+func (t *committers) add(c *conn, who committer) (own *commitSource, all []*commitSource, first bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, s := range c.commitSources {
+		if s.who == who {
+			return s, t.sources[who], false
+		}
+	}
+	if len(c.commitSources) == committersMax {
+		t.unlist(c.commitSources[0])
+		c.commitSources = slices.Delete(c.commitSources, 0, 1)
+	}
+	if t.sources == nil {
+		t.sources = map[committer][]*commitSource{}
+	}
+	own = &commitSource{conn: c, who: who}
+	c.commitSources = append(c.commitSources, own)
+	t.sources[who] = append(slices.Clip(t.sources[who]), own)
+	return own, t.sources[who], true
 }
 
 // remove is called once, when a connection has served all its requests.
 func (t *committers) remove(c *conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, who := range c.order.listed {
-		t.unlist(c, who)
+	for _, s := range c.commitSources {
+		t.unlist(s)
 	}
-	close(c.order.ended)
 }
 
-func (t *committers) unlist(c *conn, who committer) {
-	t.conns[who] = slices.DeleteFunc(slices.Clone(t.conns[who]), func(other *conn) bool { return other == c })
-	if len(t.conns[who]) == 0 {
-		delete(t.conns, who)
+func (t *committers) unlist(s *commitSource) {
+	rest := slices.DeleteFunc(slices.Clone(t.sources[s.who]), func(other *commitSource) bool { return other == s })
+	t.sources[s.who] = rest
+	if len(rest) == 0 {
+		delete(t.sources, s.who)
 	}
 }

@@ -59,8 +59,8 @@ func (s *slowCommits) expect(t *testing.T, want int64, wires ...*wire) {
 		_ = w.conn.Close()
 	}
 	eventually(t, func() bool { return len(s.Clients()) == 0 })
-	if got := s.stored.Load(); got != want || len(s.committers.conns) > 0 {
-		t.Errorf("the offset is %d, want %d; %d committers remain", got, want, len(s.committers.conns))
+	if got := s.stored.Load(); got != want || len(s.committers.sources) > 0 {
+		t.Errorf("the offset is %d, want %d; %d committers remain", got, want, len(s.committers.sources))
 	}
 }
 
@@ -169,35 +169,48 @@ func TestCommitsDoNotWaitForOtherMembers(t *testing.T) {
 	}
 	s.committers.mu.Lock()
 	defer s.committers.mu.Unlock()
-	if n := len(s.committers.conns); n != committersMax+1 {
+	if n := len(s.committers.sources); n != committersMax+1 {
 		t.Errorf("%d committers are listed", n)
 	}
 }
 
-func TestCommitEndsAClosedConnectionThatIsStuck(t *testing.T) {
-	t.Parallel() // it waits for closedWait
-	s := newSlowCommits(t)
-	s.fake.mu.Lock()
-	s.fake.join = func(ctx context.Context, _ api.JoinRequest) (api.JoinResult, error) {
-		<-ctx.Done()
-		return api.JoinResult{}, ctx.Err()
-	}
-	s.fake.mu.Unlock()
-	old, next := dial(t, s.addr), dial(t, s.addr)
-	old.commit(commitOf(1, 0, 0, ""))
-	old.sendUnread(&kmsg.JoinGroupRequest{Group: "g"})
-	_ = old.conn.Close()
-	s.awaitHangUp(t)
-	next.commit(commitOf(1, 0, 50, ""))
-	s.expect(t, 50, next)
-}
-
-func TestClosedConnectionsDoNotWaitForEachOther(t *testing.T) {
-	var all committers
-	a, b := new(conn), new(conn)
-	first := all.beginWait(a, []*conn{b})
-	second := all.beginWait(b, []*conn{a})
-	if !first || second {
-		t.Errorf("the first waits: %v, the second: %v", first, second)
+func TestCommitBehindAWaitingRequestOfAClosedConnection(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(later *kmsg.OffsetCommitRequest)
+		want   int64
+	}{
+		"is superseded":                  {func(*kmsg.OffsetCommitRequest) {}, 50},
+		"stays beside another member":    {func(r *kmsg.OffsetCommitRequest) { r.MemberID = "other" }, 7},
+		"stays beside another partition": {func(r *kmsg.OffsetCommitRequest) { r.Topics[0].Partitions[0].Partition++ }, 7},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSlowCommits(t)
+			joining := make(chan struct{})
+			held, release := context.WithCancel(t.Context())
+			defer release()
+			s.fake.mu.Lock()
+			s.fake.join = func(ctx context.Context, _ api.JoinRequest) (api.JoinResult, error) {
+				close(joining)
+				select {
+				case <-held.Done():
+				case <-ctx.Done():
+					t.Error("the commit has waited until the closed connection was ended")
+				}
+				return api.JoinResult{}, nil
+			}
+			s.fake.mu.Unlock()
+			old, next := dial(t, s.addr), dial(t, s.addr)
+			old.commit(commitOf(1, 0, 0, ""))
+			old.sendUnread(&kmsg.JoinGroupRequest{Group: "g"})
+			<-joining
+			_ = old.conn.(*net.TCPConn).CloseWrite()
+			s.awaitHangUp(t)
+			later := commitOf(1, 0, 50, "")
+			test.change(later)
+			next.commit(later)
+			release()
+			eventually(t, func() bool { return len(s.Clients()) == 1 })
+			s.expect(t, test.want, old, next)
+		})
 	}
 }

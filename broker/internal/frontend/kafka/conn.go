@@ -90,9 +90,10 @@ type conn struct {
 	// overlapping is the API of the requests that may be in flight. It belongs to process.
 	overlapping int16
 	commits     commitQueue
-	order       commitOrder
 	validations validations
 	batching    *batching.Controller
+	// commitSources are the connection's entries in Server.committers. They belong to process.
+	commitSources []*commitSource
 
 	mu    sync.Mutex
 	about Client
@@ -136,7 +137,6 @@ func newConn(s *Server, listener string, nc net.Conn) *conn {
 		batching: s.front.Batching.NewController(),
 	}
 	c.validations.queued = make(chan struct{}, 1)
-	c.order.ended = make(chan struct{})
 	c.ctx, c.cancel = context.WithCancel(s.stopping)
 	c.present, c.leave = context.WithCancel(s.aborting)
 	return c
@@ -600,7 +600,7 @@ func (c *conn) handle(r *request) bool {
 	if commit, ok := r.msg.(*kmsg.OffsetCommitRequest); ok {
 		if inOrder := c.beginCommit(r, commit); !inOrder {
 			c.release(r)
-			return false
+			return true
 		}
 		if queued := c.queueCommit(r); queued {
 			return true
