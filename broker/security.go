@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/auth"
@@ -84,6 +85,9 @@ func (b *Broker) watchSecurity() {
 	if b.security == nil {
 		return
 	}
+	var credentials sync.WaitGroup
+	defer credentials.Wait()
+	credentials.Go(func() { b.admin.WatchCredentials(b.ctx, b.logins.Retire) })
 	tick := time.NewTicker(filesEvery)
 	defer tick.Stop()
 	sessions := time.NewTicker(sessionsEvery)

@@ -2,6 +2,7 @@
 // RFC 7677) or by name and password at once; or with a token, by OAUTHBEARER (RFC 7628) or as it is.
 //
 //	auth.go, known.go, slow.go   passwords, those that were right before, and those that were wrong
+//	former.go                    the credentials that users had before
 //	scram.go                     logins that do not send the password
 //	token.go, keys.go            tokens, and the keys that they are signed with
 //	signature.go                 the signatures of AWS
@@ -92,7 +93,9 @@ type Authenticator struct {
 	lookup func(user string, m api.Mechanism) (Credential, bool)
 	secret []byte // makes salts for users that do not exist, and keys of known
 	slow   *slow
-	known  *known
+	known  *known // passwords that were right
+	wrong  *known
+	former former
 	// hashing bounds how many passwords are hashed at the same time, so that strangers cannot have all processors.
 	hashing chan struct{}
 	tokens  *tokens // nil: none are taken
@@ -111,7 +114,7 @@ func New(lookup func(user string, m api.Mechanism) (Credential, bool)) *Authenti
 	secret := make([]byte, 32)
 	_, _ = rand.Read(secret) // it never fails
 	return &Authenticator{
-		lookup: lookup, secret: secret, slow: newSlow(), known: newKnown(),
+		lookup: lookup, secret: secret, slow: newSlow(), known: newKnown(), wrong: newKnown(),
 		hashing: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
 		watched: watched{open: map[*watch]struct{}{}},
 		tenant:  func(string) *tenancy.Tenant { return nil },
@@ -167,9 +170,7 @@ func (a *Authenticator) Password(ctx context.Context, host, login, password stri
 				return nil
 			}
 		}
-		if m, c, err = a.check(ctx, name, password); err == nil {
-			a.known.add(a.remembered(name, password, c))
-		}
+		m, c, err = a.check(ctx, name, password)
 		return err
 	})
 	if err != nil {
@@ -178,7 +179,7 @@ func (a *Authenticator) Password(ctx context.Context, host, login, password stri
 	return a.session(name, m, c), nil
 }
 
-// remembered returns the key under which known keeps a password that was right. The key changes with the user's
+// remembered returns the key under which a password that was checked is kept. The key changes with the user's
 // credential.
 func (a *Authenticator) remembered(name, password string, c Credential) (out [sha256.Size]byte) {
 	m := hmac.New(sha256.New, a.secret)
@@ -194,12 +195,6 @@ func (a *Authenticator) remembered(name, password string, c Credential) (out [sh
 
 // check hashes the password, also for a user that does not exist: the time must not tell.
 func (a *Authenticator) check(ctx context.Context, name, password string) (api.Mechanism, Credential, error) {
-	select {
-	case a.hashing <- struct{}{}:
-		defer func() { <-a.hashing }()
-	case <-ctx.Done():
-		return "", Credential{}, ctx.Err()
-	}
 	h, c, exists := hashes[0], Credential{}, false
 	for _, h = range hashes {
 		if c, exists = a.lookup(name, h.mechanism); exists {
@@ -209,14 +204,26 @@ func (a *Authenticator) check(ctx context.Context, name, password string) (api.M
 	if !exists {
 		c = a.fake(name, h.mechanism)
 	}
+	key := a.remembered(name, password, c)
+	if a.wrong.has(key) {
+		return "", Credential{}, stale{errRefused()}
+	}
+	select {
+	case a.hashing <- struct{}{}:
+		defer func() { <-a.hashing }()
+	case <-ctx.Done():
+		return "", Credential{}, ctx.Err()
+	}
 	salted, err := pbkdf2.Key(h.new, importedhash.Secret(c.Salt, password), c.Salt, c.Iterations, h.new().Size())
 	if err != nil {
 		return "", Credential{}, err
 	}
 	stored, _ := derive(h.new, salted)
 	if !hmac.Equal(stored, c.StoredKey) || !exists {
+		a.wrong.add(key)
 		return "", Credential{}, errRefused()
 	}
+	a.known.add(key)
 	return h.mechanism, c, nil
 }
 

@@ -8,7 +8,7 @@ import (
 // knownMax bounds known.
 const knownMax = 10_000
 
-// known recognises passwords that were right before, so that clients which send one with each call do not cost a hash
+// known recognises passwords that were checked before, so that clients which send one with each call do not cost a hash
 // of thousands of rounds each time.
 type known struct {
 	mu  sync.RWMutex

@@ -76,10 +76,15 @@ func (c *challenge) Step(ctx context.Context, message []byte) ([]byte, bool, err
 	name := c.conv.Username()
 	err := c.a.slow.attempt(ctx, c.host, name, func() error {
 		var ok bool
-		if answer, ok = c.prove(string(message)); !ok || !c.real {
-			return errRefused()
+		if answer, ok = c.prove(string(message), c.cred); ok && c.real {
+			return nil
 		}
-		return nil
+		for _, old := range c.a.former.of(c.user, c.mechanism) {
+			if _, proved := c.prove(string(message), old); proved {
+				return stale{errRefused()}
+			}
+		}
+		return errRefused()
 	})
 	switch id := c.conv.AuthzID(); {
 	case err != nil:
@@ -97,7 +102,7 @@ func (c *challenge) Step(ctx context.Context, message []byte) ([]byte, bool, err
 //
 // The nonce may have something before it. librdkafka repeats the client's part there, up to release 2.6.0, and Kafka
 // allows it. The server's part, which nobody can foresee, is what keeps a recorded login from being used again.
-func (c *challenge) prove(message string) (answer string, ok bool) {
+func (c *challenge) prove(message string, cred Credential) (answer string, ok bool) {
 	end := strings.LastIndex(message, ",p=")
 	if end < 0 {
 		return "", false
@@ -112,7 +117,7 @@ func (c *challenge) prove(message string) (answer string, ok bool) {
 	}
 	nonce, _, _ := strings.Cut(strings.TrimPrefix(c.answer, "r="), ",")
 	text := parts[2] + "," + c.answer + "," + unproved
-	key := c.sign(c.cred.StoredKey, text)
+	key := c.sign(cred.StoredKey, text)
 	if !strings.HasSuffix(fields[1], nonce) || len(proof) != len(key) {
 		return "", false
 	}
@@ -121,8 +126,8 @@ func (c *challenge) prove(message string) (answer string, ok bool) {
 	}
 	h := c.newHash()
 	h.Write(key)
-	return "v=" + base64.StdEncoding.EncodeToString(c.sign(c.cred.ServerKey, text)), hmac.Equal(h.Sum(nil),
-		c.cred.StoredKey)
+	return "v=" + base64.StdEncoding.EncodeToString(c.sign(cred.ServerKey, text)), hmac.Equal(h.Sum(nil),
+		cred.StoredKey)
 }
 
 func (c *challenge) sign(key []byte, text string) []byte {

@@ -39,8 +39,23 @@ func (a *Authenticator) Signature(
 				return nil
 			}
 		}
-		return api.Errorf(api.CodeAuthenticationFailed,
+		refusal := api.Errorf(api.CodeAuthenticationFailed,
 			"authentication failed: the request is not signed with a key of this cluster")
+		if a.fitsFormer(name, fits) {
+			return stale{refusal}
+		}
+		return refusal
 	})
 	return s, err
+}
+
+func (a *Authenticator) fitsFormer(name string, fits func(secretKey string) bool) bool {
+	for _, h := range hashes {
+		for _, old := range a.former.of(name, h.mechanism) {
+			if len(old.ServerKey) > 0 && fits(SecretKey(old)) {
+				return true
+			}
+		}
+	}
+	return false
 }

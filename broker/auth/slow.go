@@ -22,6 +22,10 @@ const (
 // slow delays logins after wrong passwords. It counts each name from each host by itself, so that nobody is held up by
 // somebody else's attempts. The attempts from one such source are checked one after the other, since many at once would
 // get around the delay.
+//
+// The instances of an application often share an address, and the old ones keep trying after a change of password. So a
+// stale attempt, which cannot be a new guess, is refused without being counted. It waits for its turn and for the delay
+// like any other. An attempt therefore learns nothing, not even that it is stale, unless it counts when it is a guess.
 type slow struct {
 	mu      sync.Mutex
 	sources map[source]*attempts
@@ -41,11 +45,22 @@ type attempts struct {
 	last     time.Time // of the last failure
 }
 
+// stale wraps the refusal of a password that was refused before, or of a proof of a former password.
+type stale struct{ error }
+
 func newSlow() *slow { return &slow{sources: map[source]*attempts{}} }
 
-// attempt runs check, after the delay that earlier failures have earned.
+// attempt runs check, once the delay after the last failure has passed.
 func (s *slow) attempt(ctx context.Context, host, name string, check func() error) error {
-	from := source{host, sha256.Sum256([]byte(name))}
+	err := s.inTurn(ctx, source{host, sha256.Sum256([]byte(name))}, check)
+	if refusal, ok := err.(stale); ok {
+		_ = pause(ctx, delayMin) // it paces a client that retries at once, and delays no other
+		return refusal.error
+	}
+	return err
+}
+
+func (s *slow) inTurn(ctx context.Context, from source, check func() error) error {
 	a := s.enter(from)
 	defer s.leave(from, a)
 	select {
@@ -60,9 +75,11 @@ func (s *slow) attempt(ctx context.Context, host, name string, check func() erro
 	err := check()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err == nil {
+	switch err.(type) {
+	case nil:
 		a.failures = 0
-	} else {
+	case stale:
+	default:
 		// An attempt that the caller gave up counts, too. A known password is answered at once, so a guesser learns
 		// from the wait alone that the guess is wrong.
 		a.failures++
@@ -97,12 +114,16 @@ func (s *slow) wait(ctx context.Context, a *attempts) error {
 	if time.Since(a.last) > forgetAfter {
 		a.failures = 0
 	}
-	n := a.failures - freeFailures
+	n, last := a.failures-freeFailures, a.last
 	s.mu.Unlock()
 	if n < 0 {
 		return nil
 	}
-	t := time.NewTimer(min(delayMin<<min(n, 16), delayMax))
+	return pause(ctx, min(delayMin<<min(n, 16), delayMax)-time.Since(last))
+}
+
+func pause(ctx context.Context, d time.Duration) error {
+	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
 	case <-t.C:

@@ -142,8 +142,8 @@ func (l *loginTest) closedWithin(w *wire, d time.Duration) {
 
 func TestIdleAfterLogin(t *testing.T) {
 	eachLogin(t, func(l *loginTest) {
-		for range 4 { // these delay the next login, so that it completes after read has begun its next wait
-			l.logIn(l.dial(), "ada", "wrong", false)
+		for i := range 4 { // these delay the next login, so that it completes after read has begun its next wait
+			l.logIn(l.dial(), "ada", fmt.Sprint("wrong", i), false)
 		}
 		w := l.dial()
 		l.logIn(w, "ada", "right", true)
@@ -156,8 +156,8 @@ func TestIdleAfterLogin(t *testing.T) {
 func TestLoginsAreThrottledAfterFailures(t *testing.T) {
 	eachLogin(t, func(l *loginTest) {
 		began := time.Now()
-		for range 5 {
-			l.logIn(l.dial(), "ada", "wrong", false)
+		for i := range 5 {
+			l.logIn(l.dial(), "ada", fmt.Sprint("wrong", i), false)
 		}
 		if time.Since(began) == 0 {
 			l.Error("no attempt was delayed")
