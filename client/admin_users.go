@@ -23,10 +23,7 @@ type User struct {
 
 // ListUsers lists the users by name. One without mechanisms has RabbitMQ tags or permissions, but no password.
 func (a *Admin) ListUsers(ctx context.Context) ([]User, error) {
-	r, err := admin(ctx, a, "ListUsers", &pb.ListUsersRequest{},
-		func(cn *conn, ctx context.Context, q *pb.ListUsersRequest) (*pb.ListUsersResponse, error) {
-			return cn.security.ListUsers(ctx, q)
-		})
+	r, err := a.listUsers(ctx)
 	var out []User
 	for _, u := range r.GetUsers() {
 		user := User{Name: u.Name}
@@ -40,19 +37,49 @@ func (a *Admin) ListUsers(ctx context.Context) ([]User, error) {
 	return out, err
 }
 
+func (a *Admin) listUsers(ctx context.Context, names ...string) (*pb.ListUsersResponse, error) {
+	return admin(ctx, a, "ListUsers", &pb.ListUsersRequest{Names: names},
+		func(cn *conn, ctx context.Context, q *pb.ListUsersRequest) (*pb.ListUsersResponse, error) {
+			return cn.security.ListUsers(ctx, q)
+		})
+}
+
 // SetPassword creates a user, or gives it another password. The brokers do not learn the password, only what it can
-// be checked with.
+// be checked with. A new password keeps the user's salts, so that SCRAM clients with the former one delay no others.
 func (a *Admin) SetPassword(ctx context.Context, name, password string) error {
-	_, err := a.SetPasswordAndKey(ctx, name, password)
-	return err
+	if password == "" {
+		return errEmptyPassword
+	}
+	set, _, err := deriveCredentials(password)
+	if err != nil {
+		return err
+	}
+	sameSalt, err := scram.DeriveWithSalts(password, a.saltsOf(ctx, name))
+	if err != nil {
+		return err
+	}
+	return a.alterUser(ctx, &pb.AlterUserRequest{Name: name, Set: set, SameSalt: toCredentials(sameSalt)})
+}
+
+var errEmptyPassword = errors.New("client: an empty password")
+
+// saltsOf returns none if the user cannot be described, because a password can be set without them.
+func (a *Admin) saltsOf(ctx context.Context, name string) map[string][]byte {
+	r, _ := a.listUsers(ctx, name)
+	for _, u := range r.GetUsers() {
+		if u.Name == name {
+			return u.Salts
+		}
+	}
+	return nil
 }
 
 // SetPasswordAndKey is SetPassword. It returns the user's secret key, with which SDKs of AWS sign requests. It is made
-// of the password and a random salt, and nobody can find the password from it. Only who sets the password learns the
-// key.
+// of the password and a new random salt, and nobody can find the password from it. Only who sets the password learns
+// the key.
 func (a *Admin) SetPasswordAndKey(ctx context.Context, name, password string) (secretKey string, err error) {
 	if password == "" {
-		return "", errors.New("client: an empty password")
+		return "", errEmptyPassword
 	}
 	set, secretKey, err := deriveCredentials(password)
 	if err != nil {
@@ -69,10 +96,16 @@ func deriveCredentials(password string) (set []*pb.Credential, secretKey string,
 			serverKey := mac(sha512.New, c.SaltedPassword, "Server Key") // RFC 5802
 			secretKey = base64.RawURLEncoding.EncodeToString(mac(sha256.New, serverKey, "flotilla secret access key"))
 		}
-		set = append(set, &pb.Credential{Mechanism: c.Mechanism, Iterations: int32(c.Iterations), Salt: c.Salt,
+	}
+	return toCredentials(derived), secretKey, err
+}
+
+func toCredentials(derived []scram.Credential) (out []*pb.Credential) {
+	for _, c := range derived {
+		out = append(out, &pb.Credential{Mechanism: c.Mechanism, Iterations: int32(c.Iterations), Salt: c.Salt,
 			SaltedPassword: c.SaltedPassword})
 	}
-	return set, secretKey, err
+	return out
 }
 
 func mac(newHash func() hash.Hash, key []byte, text string) []byte {

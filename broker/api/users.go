@@ -32,6 +32,8 @@ type User struct {
 	Name string
 	// Iterations are by mechanism, for each that the user has a credential for.
 	Iterations map[Mechanism]int
+	// Salts are by mechanism, as SCRAM tells them to any client. An imported hash has none.
+	Salts map[Mechanism][]byte
 }
 
 // AlterUserRequest sets and removes credentials of a user, all or none of them.
@@ -41,6 +43,9 @@ type AlterUserRequest struct {
 	Remove []Mechanism
 	// Delete deletes the user, even if it has no credentials. Remove is then ignored, and Set must be empty.
 	Delete bool
+	// SameSalt has the password of Set again, with the user's current salts. If the password is new, these credentials
+	// are stored instead, so that brokers can tell SCRAM logins with the former password from guesses.
+	SameSalt []NewCredential
 }
 
 // NewCredential is made from a password by whoever knows that: SaltedPassword is Hi(password, Salt, Iterations) of

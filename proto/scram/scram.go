@@ -26,6 +26,17 @@ type Credential struct {
 
 // Derive returns a credential with a new salt for each mechanism. It returns none for an empty password.
 func Derive(password string) ([]Credential, error) {
+	return DeriveWithSalts(password, map[string][]byte{SHA256: newSalt(), SHA512: newSalt()})
+}
+
+func newSalt() []byte {
+	salt := make([]byte, saltBytes)
+	_, _ = rand.Read(salt) // it never fails
+	return salt
+}
+
+// DeriveWithSalts is Derive with given salts, by mechanism. It omits a mechanism that has none.
+func DeriveWithSalts[M ~string](password string, salts map[M][]byte) ([]Credential, error) {
 	if password == "" {
 		return nil, nil
 	}
@@ -34,8 +45,10 @@ func Derive(password string) ([]Credential, error) {
 		name string
 		hash func() hash.Hash
 	}{{SHA256, sha256.New}, {SHA512, sha512.New}} {
-		salt := make([]byte, saltBytes)
-		_, _ = rand.Read(salt) // it never fails
+		salt := salts[M(m.name)]
+		if len(salt) == 0 {
+			continue
+		}
 		salted, err := pbkdf2.Key(m.hash, password, salt, iterations, m.hash().Size())
 		if err != nil {
 			return nil, err

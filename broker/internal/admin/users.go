@@ -11,6 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/auth"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/importedhash"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/account"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
@@ -54,9 +55,12 @@ func (ad *Admin) DescribeUsers(ctx context.Context, names []string) ([]api.User,
 		if names != nil && !slices.Contains(names, name) {
 			continue
 		}
-		d := api.User{Name: name, Iterations: map[api.Mechanism]int{}}
+		d := api.User{Name: name, Iterations: map[api.Mechanism]int{}, Salts: map[api.Mechanism][]byte{}}
 		for m, c := range u.Credentials {
 			d.Iterations[m] = c.Iterations
+			if !importedhash.Is(c.Salt) {
+				d.Salts[m] = c.Salt
+			}
 		}
 		out = append(out, d)
 	}
@@ -76,11 +80,38 @@ func (ad *Admin) AlterUser(ctx context.Context, req api.AlterUserRequest) error 
 	if err != nil {
 		return err
 	}
+	if err := ad.keepSalts(ctx, req, set); err != nil {
+		return err
+	}
 	err = ad.route.Change(ctx, &metadata.AlterUser{Name: req.Name, Set: set, Remove: req.Remove})
 	if err != nil || len(set) > 0 || ad.node.Latest().Users[req.Name] != nil {
 		return err
 	}
 	return ad.cfg.DeleteUserLimits(ctx, req.Name)
+}
+
+// keepSalts puts the credentials of req.SameSalt into set. A password that is set again gets the new salt, because
+// setting it must end the user's sessions and replace the secret key.
+func (ad *Admin) keepSalts(
+	ctx context.Context, req api.AlterUserRequest, set map[api.Mechanism]metadata.Credential,
+) error {
+	offered, err := StoredCredentials(req.Name, req.SameSalt)
+	if err != nil || len(offered) == 0 {
+		return err
+	}
+	ad.route.Sync(ctx)
+	u := ad.node.Latest().Users[req.Name]
+	if u == nil {
+		return nil
+	}
+	for m := range set {
+		current, next := u.Credentials[m], offered[m]
+		hashedAlike := bytes.Equal(current.Salt, next.Salt) && current.Iterations == next.Iterations
+		if hashedAlike && !bytes.Equal(current.StoredKey, next.StoredKey) {
+			set[m] = next
+		}
+	}
+	return nil
 }
 
 // deleteUser changes the metadata first, so that revoking access does not depend on the routing registry. After a

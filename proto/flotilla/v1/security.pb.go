@@ -22,7 +22,9 @@ const (
 )
 
 type ListUsersRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Selects users. Without any, and in earlier releases, all are listed.
+	Names         []string `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -55,6 +57,13 @@ func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use ListUsersRequest.ProtoReflect.Descriptor instead.
 func (*ListUsersRequest) Descriptor() ([]byte, []int) {
 	return file_flotilla_v1_security_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *ListUsersRequest) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
 }
 
 type ListUsersResponse struct {
@@ -105,7 +114,9 @@ type User struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// SCRAM-SHA-256, SCRAM-SHA-512: how often the password is hashed for each.
-	Iterations    map[string]int32 `protobuf:"bytes,2,rep,name=iterations,proto3" json:"iterations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Iterations map[string]int32 `protobuf:"bytes,2,rep,name=iterations,proto3" json:"iterations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// By mechanism, as SCRAM tells them to any client.
+	Salts         map[string][]byte `protobuf:"bytes,3,rep,name=salts,proto3" json:"salts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -154,6 +165,13 @@ func (x *User) GetIterations() map[string]int32 {
 	return nil
 }
 
+func (x *User) GetSalts() map[string][]byte {
+	if x != nil {
+		return x.Salts
+	}
+	return nil
+}
+
 type AlterUserRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -161,7 +179,10 @@ type AlterUserRequest struct {
 	// Mechanisms.
 	Remove []string `protobuf:"bytes,3,rep,name=remove,proto3" json:"remove,omitempty"`
 	// Deletes the user, even if it has no password. Earlier releases ignore this, so also list its mechanisms in remove.
-	Delete        bool `protobuf:"varint,4,opt,name=delete,proto3" json:"delete,omitempty"`
+	Delete bool `protobuf:"varint,4,opt,name=delete,proto3" json:"delete,omitempty"`
+	// The password of set again, with the user's current salts. If the password is new, these credentials are stored
+	// instead, so that brokers can tell SCRAM logins with the former password from guesses. Earlier releases ignore this.
+	SameSalt      []*Credential `protobuf:"bytes,5,rep,name=same_salt,json=sameSalt,proto3" json:"same_salt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -222,6 +243,13 @@ func (x *AlterUserRequest) GetDelete() bool {
 		return x.Delete
 	}
 	return false
+}
+
+func (x *AlterUserRequest) GetSameSalt() []*Credential {
+	if x != nil {
+		return x.SameSalt
+	}
+	return nil
 }
 
 // Credential is made from a password by the client: brokers never get the password (RFC 5802).
@@ -982,23 +1010,30 @@ var File_flotilla_v1_security_proto protoreflect.FileDescriptor
 
 const file_flotilla_v1_security_proto_rawDesc = "" +
 	"\n" +
-	"\x1aflotilla/v1/security.proto\x12\vflotilla.v1\"\x12\n" +
-	"\x10ListUsersRequest\"<\n" +
+	"\x1aflotilla/v1/security.proto\x12\vflotilla.v1\"(\n" +
+	"\x10ListUsersRequest\x12\x14\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"<\n" +
 	"\x11ListUsersResponse\x12'\n" +
-	"\x05users\x18\x01 \x03(\v2\x11.flotilla.v1.UserR\x05users\"\x9c\x01\n" +
+	"\x05users\x18\x01 \x03(\v2\x11.flotilla.v1.UserR\x05users\"\x8a\x02\n" +
 	"\x04User\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12A\n" +
 	"\n" +
 	"iterations\x18\x02 \x03(\v2!.flotilla.v1.User.IterationsEntryR\n" +
-	"iterations\x1a=\n" +
+	"iterations\x122\n" +
+	"\x05salts\x18\x03 \x03(\v2\x1c.flotilla.v1.User.SaltsEntryR\x05salts\x1a=\n" +
 	"\x0fIterationsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x05R\x05value:\x028\x01\"\x81\x01\n" +
+	"\x05value\x18\x02 \x01(\x05R\x05value:\x028\x01\x1a8\n" +
+	"\n" +
+	"SaltsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xb7\x01\n" +
 	"\x10AlterUserRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12)\n" +
 	"\x03set\x18\x02 \x03(\v2\x17.flotilla.v1.CredentialR\x03set\x12\x16\n" +
 	"\x06remove\x18\x03 \x03(\tR\x06remove\x12\x16\n" +
-	"\x06delete\x18\x04 \x01(\bR\x06delete\"\x87\x01\n" +
+	"\x06delete\x18\x04 \x01(\bR\x06delete\x124\n" +
+	"\tsame_salt\x18\x05 \x03(\v2\x17.flotilla.v1.CredentialR\bsameSalt\"\x87\x01\n" +
 	"\n" +
 	"Credential\x12\x1c\n" +
 	"\tmechanism\x18\x01 \x01(\tR\tmechanism\x12\x1e\n" +
@@ -1078,7 +1113,7 @@ func file_flotilla_v1_security_proto_rawDescGZIP() []byte {
 	return file_flotilla_v1_security_proto_rawDescData
 }
 
-var file_flotilla_v1_security_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_flotilla_v1_security_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_flotilla_v1_security_proto_goTypes = []any{
 	(*ListUsersRequest)(nil),    // 0: flotilla.v1.ListUsersRequest
 	(*ListUsersResponse)(nil),   // 1: flotilla.v1.ListUsersResponse
@@ -1100,42 +1135,45 @@ var file_flotilla_v1_security_proto_goTypes = []any{
 	(*AlterQuotasRequest)(nil),  // 17: flotilla.v1.AlterQuotasRequest
 	(*AlterQuotasResponse)(nil), // 18: flotilla.v1.AlterQuotasResponse
 	nil,                         // 19: flotilla.v1.User.IterationsEntry
-	nil,                         // 20: flotilla.v1.Quota.LimitsEntry
-	nil,                         // 21: flotilla.v1.AlterQuotasRequest.SetEntry
+	nil,                         // 20: flotilla.v1.User.SaltsEntry
+	nil,                         // 21: flotilla.v1.Quota.LimitsEntry
+	nil,                         // 22: flotilla.v1.AlterQuotasRequest.SetEntry
 }
 var file_flotilla_v1_security_proto_depIdxs = []int32{
 	2,  // 0: flotilla.v1.ListUsersResponse.users:type_name -> flotilla.v1.User
 	19, // 1: flotilla.v1.User.iterations:type_name -> flotilla.v1.User.IterationsEntry
-	4,  // 2: flotilla.v1.AlterUserRequest.set:type_name -> flotilla.v1.Credential
-	6,  // 3: flotilla.v1.ListAclsRequest.filter:type_name -> flotilla.v1.Acl
-	6,  // 4: flotilla.v1.ListAclsResponse.acls:type_name -> flotilla.v1.Acl
-	6,  // 5: flotilla.v1.CreateAclsRequest.acls:type_name -> flotilla.v1.Acl
-	6,  // 6: flotilla.v1.DeleteAclsRequest.filter:type_name -> flotilla.v1.Acl
-	6,  // 7: flotilla.v1.DeleteAclsResponse.deleted:type_name -> flotilla.v1.Acl
-	13, // 8: flotilla.v1.Quota.entity:type_name -> flotilla.v1.QuotaEntity
-	20, // 9: flotilla.v1.Quota.limits:type_name -> flotilla.v1.Quota.LimitsEntry
-	14, // 10: flotilla.v1.ListQuotasResponse.quotas:type_name -> flotilla.v1.Quota
-	13, // 11: flotilla.v1.AlterQuotasRequest.entity:type_name -> flotilla.v1.QuotaEntity
-	21, // 12: flotilla.v1.AlterQuotasRequest.set:type_name -> flotilla.v1.AlterQuotasRequest.SetEntry
-	0,  // 13: flotilla.v1.Security.ListUsers:input_type -> flotilla.v1.ListUsersRequest
-	3,  // 14: flotilla.v1.Security.AlterUser:input_type -> flotilla.v1.AlterUserRequest
-	7,  // 15: flotilla.v1.Security.ListAcls:input_type -> flotilla.v1.ListAclsRequest
-	9,  // 16: flotilla.v1.Security.CreateAcls:input_type -> flotilla.v1.CreateAclsRequest
-	11, // 17: flotilla.v1.Security.DeleteAcls:input_type -> flotilla.v1.DeleteAclsRequest
-	15, // 18: flotilla.v1.Security.ListQuotas:input_type -> flotilla.v1.ListQuotasRequest
-	17, // 19: flotilla.v1.Security.AlterQuotas:input_type -> flotilla.v1.AlterQuotasRequest
-	1,  // 20: flotilla.v1.Security.ListUsers:output_type -> flotilla.v1.ListUsersResponse
-	5,  // 21: flotilla.v1.Security.AlterUser:output_type -> flotilla.v1.AlterUserResponse
-	8,  // 22: flotilla.v1.Security.ListAcls:output_type -> flotilla.v1.ListAclsResponse
-	10, // 23: flotilla.v1.Security.CreateAcls:output_type -> flotilla.v1.CreateAclsResponse
-	12, // 24: flotilla.v1.Security.DeleteAcls:output_type -> flotilla.v1.DeleteAclsResponse
-	16, // 25: flotilla.v1.Security.ListQuotas:output_type -> flotilla.v1.ListQuotasResponse
-	18, // 26: flotilla.v1.Security.AlterQuotas:output_type -> flotilla.v1.AlterQuotasResponse
-	20, // [20:27] is the sub-list for method output_type
-	13, // [13:20] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	20, // 2: flotilla.v1.User.salts:type_name -> flotilla.v1.User.SaltsEntry
+	4,  // 3: flotilla.v1.AlterUserRequest.set:type_name -> flotilla.v1.Credential
+	4,  // 4: flotilla.v1.AlterUserRequest.same_salt:type_name -> flotilla.v1.Credential
+	6,  // 5: flotilla.v1.ListAclsRequest.filter:type_name -> flotilla.v1.Acl
+	6,  // 6: flotilla.v1.ListAclsResponse.acls:type_name -> flotilla.v1.Acl
+	6,  // 7: flotilla.v1.CreateAclsRequest.acls:type_name -> flotilla.v1.Acl
+	6,  // 8: flotilla.v1.DeleteAclsRequest.filter:type_name -> flotilla.v1.Acl
+	6,  // 9: flotilla.v1.DeleteAclsResponse.deleted:type_name -> flotilla.v1.Acl
+	13, // 10: flotilla.v1.Quota.entity:type_name -> flotilla.v1.QuotaEntity
+	21, // 11: flotilla.v1.Quota.limits:type_name -> flotilla.v1.Quota.LimitsEntry
+	14, // 12: flotilla.v1.ListQuotasResponse.quotas:type_name -> flotilla.v1.Quota
+	13, // 13: flotilla.v1.AlterQuotasRequest.entity:type_name -> flotilla.v1.QuotaEntity
+	22, // 14: flotilla.v1.AlterQuotasRequest.set:type_name -> flotilla.v1.AlterQuotasRequest.SetEntry
+	0,  // 15: flotilla.v1.Security.ListUsers:input_type -> flotilla.v1.ListUsersRequest
+	3,  // 16: flotilla.v1.Security.AlterUser:input_type -> flotilla.v1.AlterUserRequest
+	7,  // 17: flotilla.v1.Security.ListAcls:input_type -> flotilla.v1.ListAclsRequest
+	9,  // 18: flotilla.v1.Security.CreateAcls:input_type -> flotilla.v1.CreateAclsRequest
+	11, // 19: flotilla.v1.Security.DeleteAcls:input_type -> flotilla.v1.DeleteAclsRequest
+	15, // 20: flotilla.v1.Security.ListQuotas:input_type -> flotilla.v1.ListQuotasRequest
+	17, // 21: flotilla.v1.Security.AlterQuotas:input_type -> flotilla.v1.AlterQuotasRequest
+	1,  // 22: flotilla.v1.Security.ListUsers:output_type -> flotilla.v1.ListUsersResponse
+	5,  // 23: flotilla.v1.Security.AlterUser:output_type -> flotilla.v1.AlterUserResponse
+	8,  // 24: flotilla.v1.Security.ListAcls:output_type -> flotilla.v1.ListAclsResponse
+	10, // 25: flotilla.v1.Security.CreateAcls:output_type -> flotilla.v1.CreateAclsResponse
+	12, // 26: flotilla.v1.Security.DeleteAcls:output_type -> flotilla.v1.DeleteAclsResponse
+	16, // 27: flotilla.v1.Security.ListQuotas:output_type -> flotilla.v1.ListQuotasResponse
+	18, // 28: flotilla.v1.Security.AlterQuotas:output_type -> flotilla.v1.AlterQuotasResponse
+	22, // [22:29] is the sub-list for method output_type
+	15, // [15:22] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_flotilla_v1_security_proto_init() }
@@ -1150,7 +1188,7 @@ func file_flotilla_v1_security_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_flotilla_v1_security_proto_rawDesc), len(file_flotilla_v1_security_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   22,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -40,16 +40,20 @@ var userActions = []action{
 }
 
 // credentials derives what brokers get in place of the form's password. An empty password gives none.
-func (f form) credentials() (out []api.NewCredential, _ error) {
+func (f form) credentials() ([]api.NewCredential, error) {
 	if f["password"] != f["password-again"] {
 		return nil, api.Errorf(api.CodeInvalidRequest, "the two passwords differ")
 	}
 	derived, err := scram.Derive(f["password"])
+	return newCredentials(derived), err
+}
+
+func newCredentials(derived []scram.Credential) (out []api.NewCredential) {
 	for _, c := range derived {
 		out = append(out, api.NewCredential{Mechanism: api.Mechanism(c.Mechanism), Iterations: c.Iterations,
 			Salt: c.Salt, SaltedPassword: c.SaltedPassword})
 	}
-	return out, err
+	return out
 }
 
 // userToChange describes a user, who need not exist, and returns the ACLs that name it.
@@ -115,7 +119,15 @@ func runSetPassword(ctx context.Context, b Broker, f form) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return link("/users", "find", f["user"]), whole(b).AlterUser(ctx, api.AlterUserRequest{Name: f["user"], Set: set})
+	req := api.AlterUserRequest{Name: f["user"], Set: set}
+	if users, _ := whole(b).DescribeUsers(ctx, []string{req.Name}); len(users) == 1 { // else the salts are new
+		sameSalt, err := scram.DeriveWithSalts(f["password"], users[0].Salts)
+		if err != nil {
+			return "", err
+		}
+		req.SameSalt = newCredentials(sameSalt)
+	}
+	return link("/users", "find", req.Name), whole(b).AlterUser(ctx, req)
 }
 
 func planDeleteUser(ctx context.Context, b Broker, f form) (plan, error) {

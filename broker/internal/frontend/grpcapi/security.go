@@ -12,16 +12,19 @@ type securityService struct {
 	pb.UnimplementedSecurityServer
 }
 
-func (s *securityService) ListUsers(ctx context.Context, _ *pb.ListUsersRequest) (*pb.ListUsersResponse, error) {
-	users, err := brokerOf(ctx).DescribeUsers(ctx, nil)
+func (s *securityService) ListUsers(ctx context.Context, req *pb.ListUsersRequest) (*pb.ListUsersResponse, error) {
+	users, err := brokerOf(ctx).DescribeUsers(ctx, req.GetNames())
 	if err != nil {
 		return nil, toStatus(err)
 	}
 	resp := &pb.ListUsersResponse{}
 	for _, u := range users {
-		out := &pb.User{Name: u.Name, Iterations: map[string]int32{}}
+		out := &pb.User{Name: u.Name, Iterations: map[string]int32{}, Salts: map[string][]byte{}}
 		for m, n := range u.Iterations {
 			out.Iterations[string(m)] = int32(n)
+		}
+		for m, salt := range u.Salts {
+			out.Salts[string(m)] = salt
 		}
 		resp.Users = append(resp.Users, out)
 	}
@@ -29,7 +32,8 @@ func (s *securityService) ListUsers(ctx context.Context, _ *pb.ListUsersRequest)
 }
 
 func (s *securityService) AlterUser(ctx context.Context, req *pb.AlterUserRequest) (*pb.AlterUserResponse, error) {
-	r := api.AlterUserRequest{Name: req.GetName(), Set: fromCredentials(req.GetSet()), Delete: req.GetDelete()}
+	r := api.AlterUserRequest{Name: req.GetName(), Set: fromCredentials(req.GetSet()), Delete: req.GetDelete(),
+		SameSalt: fromCredentials(req.GetSameSalt())}
 	for _, m := range req.GetRemove() {
 		r.Remove = append(r.Remove, api.Mechanism(m))
 	}

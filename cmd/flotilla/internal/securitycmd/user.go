@@ -78,12 +78,15 @@ cannot be retrieved later.`,
 				return cli.WithCode(cli.ExitUsage, fmt.Errorf("the password on standard input: %w", err))
 			}
 			return a.WithAdmin(func(admin *client.Admin) error {
+				if !key {
+					if err := admin.SetPassword(cmd.Context(), args[0], password); err != nil {
+						return err
+					}
+					return a.Say(func(w io.Writer) { cli.Printf(w, "set the password of user %s\n", args[0]) })
+				}
 				secret, err := admin.SetPasswordAndKey(cmd.Context(), args[0], password)
 				if err != nil {
 					return err
-				}
-				if !key {
-					return a.Say(func(w io.Writer) { cli.Printf(w, "set the password of user %s\n", args[0]) })
 				}
 				return a.Emit(struct {
 					ID     string `json:"access_key_id"`
