@@ -179,9 +179,11 @@ func TestCommitBehindAWaitingRequestOfAClosedConnection(t *testing.T) {
 		change func(later *kmsg.OffsetCommitRequest)
 		want   int64
 	}{
-		"is superseded":                  {func(*kmsg.OffsetCommitRequest) {}, 50},
-		"stays beside another member":    {func(r *kmsg.OffsetCommitRequest) { r.MemberID = "other" }, 7},
-		"stays beside another partition": {func(r *kmsg.OffsetCommitRequest) { r.Topics[0].Partitions[0].Partition++ }, 7},
+		"is superseded":               {func(*kmsg.OffsetCommitRequest) {}, 50},
+		"stays beside another member": {func(r *kmsg.OffsetCommitRequest) { r.MemberID = "other" }, 7},
+		"stays beside another partition": {func(r *kmsg.OffsetCommitRequest) {
+			r.Topics[0].Partitions[0].Partition++
+		}, 7},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSlowCommits(t)
