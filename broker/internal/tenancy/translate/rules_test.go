@@ -69,7 +69,7 @@ var untouched = strings.Fields(`
 	FetchRequest.KafkaListener Metadata.ClusterID TopicSetting.Key ConfigValue.Key QueueDescription.Notes
 	ReceiveRequest.Worker SharedRequest.Worker SyncRequest.Assignments NativeJoinRequest.Strategies
 	NativeJoinResult.Strategy ConsumerHeartbeat.Assignor OffsetCommit.Metadata GroupSummary.Type GroupDescription.Type
-	GroupDescription.Leader LogDir.Path ACL.Host User.Iterations
+	GroupDescription.Leader LogDir.Path ACL.Host User.Iterations User.Salts
 	Name.Name Scope.Queue Queue.Policy Exchange.Type Binding.Source Binding.Destination Binding.Key Browse.Selector
 	Exchange.Policy Exchange.PolicyAlternate QueueWatch.Prefix QueueNames.Names
 	VHost.Description VHost.DefaultQueueType VHost.Tags Policy.Pattern Policy.ApplyTo
