@@ -15,8 +15,8 @@ import (
 // A client may close a connection on which commits still wait. They are stored, because they may be its last, unless
 // it commits on another connection first:
 //
-//  1. A commit on an open connection supersedes those for the same partitions that its committer's closed connections
-//     have not begun yet. They are dropped.
+//  1. A commit on an open connection supersedes its partitions in the commits that its committer's closed connections
+//     have not begun yet. Those commits lose these partitions, and keep their others.
 //  2. It follows the commits that those connections have begun. A committer's first commit on a connection also follows
 //     the commits that its open connections have begun, because the client may have given one of them up.
 //
@@ -50,7 +50,7 @@ type commitSource struct {
 	who  committer
 
 	mu         sync.Mutex
-	superseded map[uint64]bool // by partitionHashes
+	superseded map[uint64]bool // by partitionHash
 	latest     chan struct{}   // closed when all the commits that were begun have an outcome; nil before the first
 }
 
@@ -110,15 +110,10 @@ func (c *conn) awaitBegun(begun []chan struct{}) {
 	}
 }
 
-// partitionHashes identifies the partitions of a commit, whose topic names can have any length.
-func partitionHashes(req *kmsg.OffsetCommitRequest) (hashes []uint64) {
-	for _, t := range req.Topics {
-		topic := maphash.String(committerSeed, t.Topic) ^ maphash.Bytes(committerSeed, t.TopicID[:])
-		for _, p := range t.Partitions {
-			hashes = append(hashes, topic+uint64(p.Partition))
-		}
-	}
-	return hashes
+// partitionHash identifies a partition of a commit, whose topic name can have any length.
+func partitionHash(t *kmsg.OffsetCommitRequestTopic, partition int32) uint64 {
+	topic := maphash.String(committerSeed, t.Topic) ^ maphash.Bytes(committerSeed, t.TopicID[:])
+	return topic + uint64(partition)
 }
 
 func (s *commitSource) supersede(later *kmsg.OffsetCommitRequest) {
@@ -127,20 +122,31 @@ func (s *commitSource) supersede(later *kmsg.OffsetCommitRequest) {
 	if s.superseded == nil {
 		s.superseded = map[uint64]bool{}
 	}
-	for _, p := range partitionHashes(later) {
-		if len(s.superseded) < supersededMax {
-			s.superseded[p] = true
+	for _, t := range later.Topics {
+		for _, p := range t.Partitions {
+			if len(s.superseded) < supersededMax {
+				s.superseded[partitionHash(&t, p.Partition)] = true
+			}
 		}
 	}
 }
 
-// isSuperseded needs s.mu.
-func (s *commitSource) isSuperseded(req *kmsg.OffsetCommitRequest) bool {
+// removeSuperseded takes the superseded partitions out of a commit, and reports whether any is left. It needs s.mu.
+func (s *commitSource) removeSuperseded(req *kmsg.OffsetCommitRequest) (left bool) {
 	if len(s.superseded) == 0 {
+		return true
+	}
+	if len(s.superseded) == supersededMax {
 		return false
 	}
-	return len(s.superseded) == supersededMax ||
-		slices.ContainsFunc(partitionHashes(req), func(p uint64) bool { return s.superseded[p] })
+	for i := range req.Topics {
+		t := &req.Topics[i]
+		t.Partitions = slices.DeleteFunc(t.Partitions, func(p kmsg.OffsetCommitRequestTopicPartition) bool {
+			return s.superseded[partitionHash(t, p.Partition)]
+		})
+		left = left || len(t.Partitions) > 0
+	}
+	return left
 }
 
 func (s *commitSource) appendLatest(begun []chan struct{}) []chan struct{} {
@@ -156,7 +162,8 @@ func (s *commitSource) appendLatest(begun []chan struct{}) []chan struct{} {
 func (s *commitSource) begin(req *kmsg.OffsetCommitRequest, committed chan struct{}) (allowed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.isSuperseded(req) {
+	left := s.removeSuperseded(req)
+	if !left {
 		return false
 	}
 	s.latest = committed

@@ -216,3 +216,15 @@ func TestCommitBehindAWaitingRequestOfAClosedConnection(t *testing.T) {
 		})
 	}
 }
+
+func TestSupersededCommitKeepsItsOtherPartitions(t *testing.T) {
+	var closed commitSource
+	closed.supersede(commitOf(1, 0, 50, ""))
+	both := commitOf(1, 0, 7, "")
+	topic := &both.Topics[0]
+	topic.Partitions = append(topic.Partitions, commitOf(1, 1, 8, "").Topics[0].Partitions...)
+	allowed := closed.begin(both, make(chan struct{}))
+	if !allowed || len(topic.Partitions) != 1 || topic.Partitions[0].Offset != 8 {
+		t.Errorf("allowed: %v, with %+v; want only partition 1", allowed, topic.Partitions)
+	}
+}
