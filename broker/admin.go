@@ -21,7 +21,7 @@ func (b *Broker) openAdmin(context.Context) error {
 		MaxMessageBytes: c.Memory.MaxMessageBytes, SuperUsers: c.SuperUsers, Guarded: b.guarded(),
 		Identity: b.identity, Gate: b.gate, Metrics: b.metrics, RecentLog: c.RecentLog,
 		View: b.view, Answers: b.answers, Clients: b.clients, LocalProblems: b.onProblems,
-		DeleteUserLimits: b.deleteUserLimits, Health: b.healthView,
+		DeleteUserLimits: b.deleteUserLimits, Health: b.healthView, Retired: b.logins.Retired,
 	})
 	return nil
 }

@@ -1,6 +1,8 @@
 package auth
 
 import (
+	"bytes"
+	"slices"
 	"sync"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -36,6 +38,12 @@ func (a *Authenticator) Retire(user string, m api.Mechanism, c Credential) {
 	}
 	all := append([]Credential{c}, f.credentials[key]...)
 	f.credentials[key] = all[:min(len(all), formerPerUser)]
+}
+
+// Retired reports whether this broker remembers a former credential of a user that has this stored key.
+func (a *Authenticator) Retired(user string, m api.Mechanism, storedKey []byte) bool {
+	same := func(c Credential) bool { return bytes.Equal(c.StoredKey, storedKey) }
+	return slices.ContainsFunc(a.former.of(user, m), same)
 }
 
 func (f *former) of(user string, m api.Mechanism) []Credential {

@@ -56,4 +56,14 @@ func TestSettingAPasswordAgainReplacesItsSalt(t *testing.T) {
 	if bytes.Equal(salt(), before) {
 		t.Error("the salt has stayed, and with it the sessions and the secret key")
 	}
+
+	before = salt()
+	s.must(s.admin.SetPassword(t.Context(), "ada", "another"))
+	if !bytes.Equal(salt(), before) {
+		t.Fatal("a new password has replaced the salt")
+	}
+	s.must(s.admin.SetPassword(t.Context(), "ada", adaPassword))
+	if bytes.Equal(salt(), before) {
+		t.Error("the former password has its salt again, and with it its secret key")
+	}
 }

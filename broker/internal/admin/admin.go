@@ -69,6 +69,8 @@ type Config struct {
 	Clients func() []server.ClientInfo
 	// DeleteUserLimits deletes the RabbitMQ limits of a user, which are not in the metadata.
 	DeleteUserLimits func(ctx context.Context, user string) error
+	// Retired is that of auth.Authenticator.
+	Retired func(user string, m api.Mechanism, storedKey []byte) bool
 	// LocalProblems lists what is wrong with this broker, for a caller that has the given incarnation on record.
 	LocalProblems func(ctx context.Context, incarnation string) ([]api.PartitionProblem, error)
 }

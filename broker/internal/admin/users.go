@@ -91,7 +91,8 @@ func (ad *Admin) AlterUser(ctx context.Context, req api.AlterUserRequest) error 
 }
 
 // keepSalts puts the credentials of req.SameSalt into set. A password that is set again gets the new salt, because
-// setting it must end the user's sessions and replace the secret key.
+// setting it must end the user's sessions and replace the secret key. So does a former password, whose secret key and
+// sessions would otherwise be valid again.
 func (ad *Admin) keepSalts(
 	ctx context.Context, req api.AlterUserRequest, set map[api.Mechanism]metadata.Credential,
 ) error {
@@ -107,7 +108,8 @@ func (ad *Admin) keepSalts(
 	for m := range set {
 		current, next := u.Credentials[m], offered[m]
 		hashedAlike := bytes.Equal(current.Salt, next.Salt) && current.Iterations == next.Iterations
-		if hashedAlike && !bytes.Equal(current.StoredKey, next.StoredKey) {
+		usedBefore := bytes.Equal(current.StoredKey, next.StoredKey) || ad.cfg.Retired(req.Name, m, next.StoredKey)
+		if hashedAlike && !usedBefore {
 			set[m] = next
 		}
 	}
