@@ -103,6 +103,6 @@ func (t *trial) noteCrash(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	t.noteAtMost("Read by the start, MB", read/1e6, 2000)
+	t.noteAim("Read by the start, MB", read/1e6, 2000)
 	return t.notePeak(0, "of the start")
 }

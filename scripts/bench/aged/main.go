@@ -1,5 +1,5 @@
 // Command aged measures what an old and large broker costs, at a tenth of the size and at the whole. It fails if a
-// client is refused, or a figure misses its aim. It needs Linux, 8 GB of disk and 12,000 open files.
+// client is refused, or a broker exceeds its memory limit. It needs Linux, 8 GB of disk and 12,000 open files.
 // docs/internals/large-clusters.md describes the rows.
 //
 //	make bench-aged ARGS='-rows stored,crash -sizes 1'

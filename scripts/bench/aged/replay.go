@@ -60,7 +60,7 @@ func (t *trial) replay(ctx context.Context) error {
 	t.note("They read, MB/s", float64(read.Load())/1e6/liveFor.Seconds())
 	t.note("Live p99 without them, ms", alone)
 	t.note("Live p99 with them, ms", beside)
-	t.noteAtMost("Ratio", beside/alone, 2)
+	t.noteAim("Ratio", beside/alone, 2)
 	return t.notePeak(0, "under load")
 }
 

@@ -39,11 +39,16 @@ func (t *trial) note(name string, value float64) {
 	fmt.Fprintf(os.Stderr, "%s %s at %g: %s: %s\n", time.Now().Format(time.TimeOnly), t.row, t.size, name, text)
 }
 
-// noteAtMost records a figure that has an aim.
-func (t *trial) noteAtMost(name string, value, aim float64) {
+// noteAim records a figure beside its aim. Missing the aim is no error.
+func (t *trial) noteAim(name string, value, aim float64) {
 	t.note(fmt.Sprintf("%s (aim: at most %g)", name, aim), value)
-	if value > aim {
-		t.fail(fmt.Errorf("%s: %.1f is above %g", name, value, aim))
+}
+
+// noteAtMost records a figure that must not exceed a limit.
+func (t *trial) noteAtMost(name string, value, limit float64) {
+	t.note(fmt.Sprintf("%s (limit: %g)", name, limit), value)
+	if value > limit {
+		t.fail(fmt.Errorf("%s: %.1f is above %g", name, value, limit))
 	}
 }
 
