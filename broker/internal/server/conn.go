@@ -122,6 +122,7 @@ type Conn struct {
 	pending       *preauth.Entry
 	known, closed atomic.Bool
 	readsStopped  atomic.Bool
+	newOn         atomic.Pointer[Server] // see ResetWhileNew
 	tenants       tenantSlots
 	user          atomic.Pointer[api.Principal] // the last one that AdmitTenant accepted
 	client        clientState
@@ -188,6 +189,7 @@ func (c *Conn) authenticated() bool {
 func (c *Conn) Close() error {
 	c.pending.Leave()
 	c.discardUnsent()
+	c.resetIfTurnedAway()
 	err := c.Conn.Close()
 	if !c.closed.Swap(true) {
 		c.tenants.release()

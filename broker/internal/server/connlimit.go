@@ -109,6 +109,7 @@ func (l *limitedListener) acceptWithinLimit() (net.Conn, error) {
 		case <-expired:
 			cs.refuse(nc, cap(cs.slots), cs.remedy)
 		case <-l.closed:
+			readiness.Reset(socketOf(&Conn{Conn: nc}))
 			_ = nc.Close()
 			return nil, net.ErrClosed
 		}

@@ -61,6 +61,7 @@ func (c *Client) run(serve func(*Client)) {
 	c.client.ended.Store(true)
 	keepReads()
 	c.unwatch()
+	c.resetIfTurnedAway()
 	if err == nil {
 		c.linger()
 	}

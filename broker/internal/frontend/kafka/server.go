@@ -71,6 +71,7 @@ func newServer(front *server.Server, opts Options) *Server {
 }
 
 func (s *Server) serveConn(client *server.Client) {
+	client.ResetWhileNew()
 	c := newConn(s, client.Listener, client.Conn)
 	s.mu.Lock()
 	s.conns[c] = struct{}{}

@@ -79,7 +79,13 @@ type scattered interface {
 	buffers(begin []byte) [][]byte
 }
 
+// establishes reports whether a client that gets this answer retries after an orderly close of the connection.
+func (a *answer) establishes() bool { return a.reply != nil && a.key != keyAPIs }
+
 func (c *conn) send(answers []*answer) error {
+	if slices.ContainsFunc(answers, (*answer).establishes) {
+		server.Establish(c.nc)
+	}
 	if f, ok := answers[0].reply.(*fetchReply); ok && f.rereadable() { // a fetch is answered alone
 		answers[0].tell()
 		return c.sendFetch(answers[0].service, f, answers[0].encode())
