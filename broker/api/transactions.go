@@ -61,8 +61,8 @@ type EndTransactionRequest struct {
 }
 
 // ErrOldConnection is the cause of a refusal by EndTransaction: the client may have begun another transaction, by a
-// newer connection, since it sent the request. Drop the connection that the request came by. A client that is still
-// there repeats the request by a new one, and that is accepted.
+// newer connection, since it sent the request. Make the client repeat the request, and pass that on with a new number
+// from NextConnection. Only a client that is still there repeats it, and that is accepted.
 var ErrOldConnection = errors.New("the request arrived on an older connection than the one that began the transaction")
 
 // TransactionOffsetsRequest commits offsets in a transaction.

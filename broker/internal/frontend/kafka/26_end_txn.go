@@ -32,13 +32,18 @@ func (s *service) endTxn(ctx context.Context, r *request, req *kmsg.EndTxnReques
 	if errors.Is(err, api.ErrOldConnection) && r.conn.client().Software == "" {
 		// kafkajs, which tells no name, never resends an EndTxn. Its commit would fail after each move of the coordinator.
 		open := server.Pause(r.conn.ctx, hangUpWait)
-		if open && r.conn.listening.Load() { // a further request would hide the end of the connection
-			id, err = s.broker.EndTransaction(calloption.WithWaitingClient(ctx), end)
+		if !open || !r.conn.listening.Load() { // a further request would hide the end of the connection
+			r.conn.log.Info("dropping a stale EndTxn request and its connection", "error", err)
+			return nil
 		}
+		id, err = s.broker.EndTransaction(calloption.WithWaitingClient(ctx), end)
 	}
 	if errors.Is(err, api.ErrOldConnection) {
-		r.conn.log.Info("dropping a stale EndTxn request and its connection", "error", err)
-		return nil
+		// A client that gets no response retries on another connection. So a retry on this one proves that it is in use.
+		r.conn.log.Info("asking the client to repeat a possibly stale EndTxn request", "error", err)
+		r.conn.number = api.NextConnection()
+		resp.ErrorCode = errConcurrentTransactions
+		return resp
 	}
 	if err != nil {
 		resp.ErrorCode = orOlder(codeOf(err, transaction), req.Version, 2)

@@ -144,14 +144,27 @@ func TestEndTxnOfAWaitingClient(t *testing.T) {
 }
 
 // A request to end a transaction may still be on its way on a connection that the client has given up. It must not end
-// the client's next transaction.
+// the client's next transaction. A client that is still there keeps its connection, which counts as new for its retry.
 func TestEndTxnOfAnOldConnection(t *testing.T) {
 	f := newFake()
 	f.txn.err = api.Errorf(api.CodeInvalidTransactionState, "late: %w", api.ErrOldConnection)
 	_, addr := serve(t, f, Options{})
 	w := dial(t, addr)
-	w.send(kmsg.NewPtrEndTxnRequest(), 1)
-	w.closed()
+	versions := kmsg.NewPtrApiVersionsRequest()
+	versions.Version, versions.ClientSoftwareName, versions.ClientSoftwareVersion = 3, "librdkafka", "2"
+	ask[*kmsg.ApiVersionsResponse](w, versions)
+	newer := api.NextConnection()
+	for _, retry := range []bool{false, true} {
+		if got := ask[*kmsg.EndTxnResponse](w, kmsg.NewPtrEndTxnRequest()).ErrorCode; got != errConcurrentTransactions {
+			t.Errorf("the error code is %d", got)
+		}
+		f.mu.Lock()
+		asked := f.txn.asked.(api.EndTransactionRequest)
+		f.mu.Unlock()
+		if asked.Connection > newer != retry {
+			t.Errorf("retry %t: connection %d, and the newer one is %d", retry, asked.Connection, newer)
+		}
+	}
 }
 
 func TestListTransactions(t *testing.T) {
