@@ -200,6 +200,36 @@ func TestRollingRestartRepeatsNoMove(t *testing.T) {
 	}
 }
 
+// The former leader of the delayed messages is left with a copy for a queue that is offline.
+func TestElectionRepeatsNoWaitingDelayedMessage(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{AMQP: true})
+	p := dialConfirming(t, c, 1)
+	p.declareReminders()
+	p.ok(p.publishDelayed("later", "", "first"))
+	wantEachOnce(c, "reminders", 1)
+	c.AwaitPreferred(mq.DelayQueue)
+	former := c.Leader(mq.DelayQueue, 0)
+	home := former%3 + 1
+	_, err := c.Broker(1).CreateTopic(t.Context(), api.CreateTopicRequest{Name: "lone",
+		Assignment: [][]api.BrokerID{{home}}, Settings: map[string]string{"queue": "true"}})
+	p.ok(err)
+	p = dialConfirming(t, c, former)
+	p.bound("lone", "later", nil)
+	p.send("lone", "+", "before")
+	c.Stop(home)
+	p.ok(p.publishDelayed("later", "", "waiting"))
+	wantEachOnce(c, "reminders", 2)
+
+	c.Isolate(former)
+	c.Restart(home)
+	wantEachOnce(c, "lone", 2)
+	c.Heal(former)
+	c.AwaitReady(former)
+	dialConfirming(t, c, former).send("lone", "+", "after") // it follows what the former leader still has
+	wantEachOnce(c, "lone", 3)
+}
+
 func TestGracefulStopRepeatsNoRedrive(t *testing.T) {
 	t.Parallel()
 	const total = 1000

@@ -90,7 +90,7 @@ func (s *Service) DeadLetter(
 	began := time.Now()
 	defer s.releases.Delete(&began)
 	for len(letters) > 0 {
-		c := s.sendLetters(letters)
+		c := s.sendLetters(ctx, letters)
 		if letters[0].due {
 			s.releases.Store(&began, c)
 		}
@@ -240,8 +240,8 @@ func forRouting(m *mq.Message, keepCC bool) *mq.Message {
 }
 
 // sendLetters starts to store at least one letter.
-func (s *Service) sendLetters(letters []letter) *collector {
-	c := &collector{errs: make([]error, len(letters)), done: make(chan struct{})}
+func (s *Service) sendLetters(ctx context.Context, letters []letter) *collector {
+	c := &collector{ctx: ctx, errs: make([]error, len(letters)), done: make(chan struct{})}
 	c.letters, c.stored = letters, make([]atomic.Bool, len(letters))
 	for i, l := range letters {
 		r := &receipt{publisher: c, sequence: uint64(i), due: l.due || l.overLimit}
@@ -252,6 +252,7 @@ func (s *Service) sendLetters(letters []letter) *collector {
 
 // collector is the publisher of dead letters.
 type collector struct {
+	ctx     context.Context // ends when the source no longer waits for the outcomes
 	letters []letter
 	stored  []atomic.Bool // unlike errs, it may be read before done is closed
 	errs    []error
@@ -290,7 +291,7 @@ func (s *Service) overflow(o *outbox, q *mq.Queue, entries []entry, refusal erro
 		s.finish(o, entries, cmp.Or(err, refusal))
 		return
 	}
-	c := s.sendLetters(letters)
+	c := s.sendLetters(s.ctx, letters)
 	s.wg.Go(func() {
 		<-c.done
 		for i, l := range letters {

@@ -120,6 +120,7 @@ func (p *producer) repair() {
 	for _, b := range p.batches {
 		p.await(b)
 	}
+	p.withdrawOrphans()
 	for since := time.Now(); len(p.batches) > 0; {
 		b, moved := p.batches[0], p.s.cfg.Route.WatchLeaders()
 		b.attempt = p.start(b, p.numbers.Sequence(), true)
@@ -137,6 +138,7 @@ func (p *producer) repair() {
 		case code == api.CodeStorageFull:
 			p.s.setAlarm(p.o, lowOnDisk)
 			moved(p.s.ctx)
+			p.withdrawOrphans()
 			since = time.Now()
 		case time.Since(since) > patience:
 			p.s.cfg.Route.Logger.Warn("could not store published messages", "topic", p.o.topic, "error", a.err)
@@ -149,6 +151,7 @@ func (p *producer) repair() {
 			p.abort(a.err)
 		case code.Retriable() || code == api.CodeInternal:
 			moved(p.s.ctx)
+			p.withdrawOrphans()
 		default:
 			p.isolate(b, a.err)
 		}

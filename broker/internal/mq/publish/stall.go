@@ -77,14 +77,7 @@ func (p *producer) failFast() {
 
 // withdrawInterrupted leaves moved messages to the next leader of their source, which would otherwise repeat them.
 func (p *producer) withdrawInterrupted() {
-	p.s.mu.Lock()
-	waiting := p.o.waiting // other goroutines only append
-	p.s.mu.Unlock()
-	found := slices.ContainsFunc(waiting, entry.interrupted)
-	for _, b := range p.batches {
-		found = found || slices.ContainsFunc(b.entries, entry.interrupted)
-	}
-	if !found || bool(p.inDoubt()) {
+	if !p.holds(entry.interrupted) || bool(p.inDoubt()) {
 		return
 	}
 	p.takeAll()
@@ -92,6 +85,18 @@ func (p *producer) withdrawInterrupted() {
 		p.withdraw(b, entry.interrupted, func(*mq.Queue) error { return moves.ErrInterrupted })
 	}
 	p.dropEmpty()
+}
+
+// holds reports whether any entry without an outcome is chosen.
+func (p *producer) holds(chosen func(entry) bool) bool {
+	p.s.mu.Lock()
+	waiting := p.o.waiting // other goroutines only append
+	p.s.mu.Unlock()
+	found := slices.ContainsFunc(waiting, chosen)
+	for _, b := range p.batches {
+		found = found || slices.ContainsFunc(b.entries, chosen)
+	}
+	return found
 }
 
 func (p *producer) takeAll() {
@@ -104,7 +109,7 @@ func (p *producer) dropEmpty() {
 	p.batches = slices.DeleteFunc(p.batches, func(b *batch) bool { return len(b.entries) == 0 })
 }
 
-// withdraw fails and removes entries. No batch may be in doubt, because the others get new sequence numbers.
+// withdraw fails and removes entries. No batch in doubt may remain, because the others get new sequence numbers.
 func (p *producer) withdraw(b *batch, chosen func(entry) bool, cause func(*mq.Queue) error) {
 	var failed []entry
 	b.entries = slices.DeleteFunc(b.entries, func(e entry) bool {
