@@ -15,6 +15,11 @@ const (
 	taskTime = 2 * time.Second
 	// pikaPython is the interpreter that 'make ordinary' sets up.
 	pikaPython = "bin/ordinary-python/bin/python"
+	// delayedBurst is the number of delayed messages that are published together, and the prefetch of their consumer.
+	delayedBurst     = 40
+	delayedPerSecond = delayedBurst * int(time.Second/(2*sickPause))
+	// exclusiveKept is the number of messages that stay in an exclusive queue.
+	exclusiveKept = 2
 )
 
 // roam is workload.roam with a channel.
@@ -107,7 +112,7 @@ func blockingWorker(_ context.Context, w *workload) error {
 // delayedMessages keeps the broker moving messages that have become due. The publisher never sends a message again, so
 // any second copy is the broker's.
 func delayedMessages(_ context.Context, w *workload) error {
-	const burst, leastDelay, spread = 40, 3 * time.Second, 4 * sickPause
+	const burst, leastDelay, spread = delayedBurst, 3 * time.Second, 4 * sickPause
 	p := amqpProber{w, amqpDefaults}
 	err := p.connect(w.amqp.Addr(), func(ch *amqp.Channel) error {
 		_, err := ch.QueueDeclare(w.name, true, false, false, false, nil)
@@ -168,13 +173,12 @@ type exclusiveQueue struct {
 }
 
 func (q *exclusiveQueue) use(ch *amqp.Channel, stay func() bool, progress *counter) error {
-	const kept = 2
 	declared, err := ch.QueueDeclare("", false, false, true, false, nil)
 	if err != nil {
 		return err
 	}
 	for stay() {
-		for q.confirmed-q.received <= kept {
+		for q.confirmed-q.received <= exclusiveKept {
 			if err := q.publishTo(ch, "", declared.Name, fmt.Sprint(q.confirmed)); err != nil {
 				return err
 			}

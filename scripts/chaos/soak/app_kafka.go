@@ -46,9 +46,11 @@ func (w *workload) work(length time.Duration) {
 	}
 }
 
+const slowRecordsPerSecond = 5
+
 // slowConsumer works through a backlog that outlasts the events, with automatic commits.
 func slowConsumer(ctx context.Context, w *workload) error {
-	const backlog, recordBytes, recordsPerSecond = 10_000, 1000, 5
+	const backlog, recordBytes = 10_000, 1000
 	if err := w.createTopic(ctx, w.name, replicas, nil); err != nil {
 		return err
 	}
@@ -63,7 +65,7 @@ func slowConsumer(ctx context.Context, w *workload) error {
 			return nil, err
 		}
 		step := func(running context.Context) error {
-			fetches := k.PollRecords(running, recordsPerSecond)
+			fetches := k.PollRecords(running, slowRecordsPerSecond)
 			fetches.EachRecord(func(rec *kgo.Record) { r.received(string(rec.Key), recordID(rec), time.Now()) })
 			polls.Add(1)
 			w.work(time.Second)

@@ -26,6 +26,7 @@ func checkEvent(t *testing.T, application, eventName string, play func(*workload
 func TestOrdinaryRules(t *testing.T) {
 	deliver := func(ids ...string) func(*workload) {
 		return func(w *workload) {
+			w.outages.begin(0)()
 			r := w.untimedLedger().reader("reader")
 			body, acknowledged := r.next("", 0)
 			acknowledged()
@@ -34,12 +35,14 @@ func TestOrdinaryRules(t *testing.T) {
 			}
 		}
 	}
-	disconnect := func(broker int) func(*workload) {
+	disconnect := func(broker, times int) func(*workload) {
 		return func(w *workload) {
 			w.outages.begin(1)() // ends before the client connects
 			time.Sleep(time.Second)
 			w.outages.begin(0)
-			w.note(sessionError{errDisconnected, broker, time.Now()})
+			for range times {
+				w.note(sessionError{errDisconnected, broker, time.Now()})
+			}
 		}
 	}
 	stall := func(length time.Duration) func(*workload) {
@@ -48,6 +51,13 @@ func TestOrdinaryRules(t *testing.T) {
 			time.Sleep(length)
 		}
 	}
+	repeat := func(times int, cause error) func(*workload) {
+		return func(w *workload) {
+			w.note(cause)
+			deliver(make([]string, 1+times)...)(w)
+		}
+	}
+	lost := errors.New("unable to join group session: unable to dial: connection refused")
 	refuse := func(w *workload) { w.note(sessionError{errors.New("refused"), unknownBroker, time.Now()}) }
 	for name, tc := range map[string]struct {
 		application, event string
@@ -59,8 +69,14 @@ func TestOrdinaryRules(t *testing.T) {
 		"redelivery at a stop":      {"amqp-delayed", "rolling-restart", deliver("a", ""), ""},
 		"redelivery without a stop": {"amqp-delayed", "deployment", deliver("a", ""), duplicate},
 		"second copy":               {"amqp-delayed", "rolling-restart", deliver("a", "b"), duplicate},
-		"own broker stops":          {"mqtt", "rolling-restart", disconnect(0), ""},
-		"another broker stops":      {"mqtt", "rolling-restart", disconnect(1), disconnection},
+		"more than the prefetch":    {"amqp-delayed", "rolling-restart", repeat(delayedBurst+1, nil), duplicate},
+		"lost commit":               {"kafka-franz-go", "rolling-restart", repeat(1, nil), duplicate},
+		"lost coordinator":          {"kafka-franz-go", "rolling-restart", repeat(uncommittedRecords, lost), ""},
+		"both lost":                 {"kafka-franz-go", "broker-down", repeat(uncommittedRecords+1, lost), duplicate},
+		"own broker stops":          {"mqtt", "rolling-restart", disconnect(0, 1), ""},
+		"once per stop and client":  {"mqtt", "rolling-restart", disconnect(0, 2*probeClients), ""},
+		"once more":                 {"mqtt", "rolling-restart", disconnect(0, 2*probeClients+1), disconnection},
+		"another broker stops":      {"mqtt", "rolling-restart", disconnect(1, 1), disconnection},
 		"refused creation":          {"job-sqs", "broker-down", refuse, failure},
 		"short wait":                {"go", "broker-down", stall(time.Second), ""},
 		"long wait":                 {"go", "broker-down", stall(time.Minute), longWait},
@@ -82,13 +98,18 @@ func TestRulesNameWhatExists(t *testing.T) {
 	}
 	check := func(patterns string, known []string) {
 		for pattern := range strings.SplitSeq(patterns, "|") {
-			if !matchesAny(pattern, known) {
+			if !slices.ContainsFunc(known, func(name string) bool { return matchesName(pattern, name) }) {
 				t.Errorf("%q matches none of %v", pattern, known)
 			}
 		}
 	}
-	for _, r := range slices.Concat(unavoidable, expectedFailures) {
-		check(r.applications, names)
+	for _, r := range unavoidable {
+		if r.per == nil || len(r.most) == 0 {
+			t.Errorf("%q has no bound", r.reason)
+		}
+		for patterns := range r.most {
+			check(patterns, names)
+		}
 		check(r.events, eventNames())
 	}
 }
@@ -102,11 +123,15 @@ func TestComparisonWithRelease(t *testing.T) {
 	if err := fares(8, 3*time.Second).compare(release); err != nil {
 		t.Errorf("figures within the noise: %v", err)
 	}
-	for _, r := range expectedFailures {
-		failing := outcome{"amqp": {findings: []finding{{reason: r.reason}}}}
-		if (failing.compare(release) == nil) != r.sporadic || failing.compare(failing) != nil {
-			t.Errorf("%q must pass only if it is sporadic or the release has it too", r.reason)
+	for _, r := range unavoidable {
+		many := outcome{"amqp": {findings: slices.Repeat([]finding{{incident{harm: duplicate}, "", r.reason}}, 100)}}
+		if (many.compare(release) == nil) != r.sporadic {
+			t.Errorf("%q must be left out of the comparison only if it is sporadic", r.reason)
 		}
+	}
+	faulty := outcome{"amqp": {findings: []finding{{incident: incident{harm: failure}}}}}
+	if err := fares(0, 0).compare(faulty); err != nil {
+		t.Errorf("a release with a fault: %v", err)
 	}
 	for want, worse := range map[string]outcome{"100 duplicates": fares(100, 0), "14.0 s": fares(0, 14*time.Second)} {
 		if err := worse.compare(release); !strings.Contains(fmt.Sprint(err), want) {

@@ -76,18 +76,28 @@ type outages struct {
 	mu      sync.Mutex
 	ongoing [unknownBroker + 1]bool
 	ended   [unknownBroker + 1]time.Time
+	began   []time.Time // of the outages of single brokers
 }
 
 func (o *outages) begin(broker int) (end func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.ongoing[broker] = true
+	if broker != unknownBroker {
+		o.began = append(o.began, time.Now())
+	}
 	return func() {
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		o.ongoing[broker] = false
 		o.ended[broker] = time.Now()
 	}
+}
+
+func (o *outages) beginnings() []time.Time {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Clone(o.began)
 }
 
 // since reports whether a broker has been out at any moment from t until now.
@@ -166,8 +176,6 @@ func (w *workload) assess(periods []period) (a assessment) {
 			a.longestWait, a.longestIn = longest, p.name
 		}
 	}
-	for _, i := range incidents {
-		a.findings = append(a.findings, explain(w.name, i, periods))
-	}
+	a.findings = timeline{w.name, incidents, w.outages.beginnings()}.explain(periods)
 	return a
 }

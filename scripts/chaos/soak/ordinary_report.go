@@ -42,21 +42,11 @@ func (o outcome) coveredBy(r rule) (lines string) {
 	return lines
 }
 
-// printFindings prints what the rules have covered, and the expected failures that the events did not show.
-func (o outcome) printFindings(out io.Writer, events []string) {
+// printFindings prints what the rules have covered.
+func (o outcome) printFindings(out io.Writer, _ []string) {
 	for _, r := range unavoidable {
 		if lines := o.coveredBy(r); lines != "" {
 			_, _ = fmt.Fprintf(out, "\nUnavoidable: %s\n%s", r.reason, lines)
-		}
-	}
-	for _, r := range expectedFailures {
-		lines := o.coveredBy(r)
-		played := matchesAny(r.events, events) && matchesAny(r.applications, o.names())
-		if lines == "" && played && !r.sporadic {
-			lines = "  It did not occur. If the fault is fixed, remove it from ordinary_rules.go.\n"
-		}
-		if lines != "" {
-			_, _ = fmt.Fprintf(out, "\nExpected failure: %s\n%s", r.reason, lines)
 		}
 	}
 }

@@ -30,7 +30,10 @@ func TestFranzGoStopsLookingForItsCoordinator(t *testing.T) {
 	if !errors.Is(err, syscall.ECONNREFUSED) || dials.Load() != 2 {
 		t.Fatalf("the heartbeat ended with %v after %d dials, want a refusal after 2", err, dials.Load())
 	}
-	lose := func(w *workload) { w.note(&kgo.ErrGroupSession{Err: err}) }
+	lose := func(w *workload) {
+		w.outages.begin(0)()
+		w.note(&kgo.ErrGroupSession{Err: err})
+	}
 	if err := checkEvent(t, "kafka-franz-go-slow", "rolling-restart", lose); err != nil {
 		t.Errorf("no rule covers the error while a broker stops: %v", err)
 	}

@@ -74,6 +74,8 @@ const (
 	probeRecordLimit = "700000"
 	// oversizedEvery is the number of records of which one is oversized in the ordinary run.
 	oversizedEvery = 10
+	// transactionPause is the least time between two transactions.
+	transactionPause = 3 * sickPause
 )
 
 func (p programProbe) start(ctx context.Context, w *workload) error {
@@ -95,7 +97,7 @@ func (p programProbe) startInstance(w *workload, out *probeOutput) (stop func(),
 	id, pause := rand.Text(), sickPause
 	if p.transactional {
 		argv = append(argv, "transactional.id="+id)
-		pause *= 3
+		pause = transactionPause
 	}
 	running, err := w.startProgram(append(argv, p.settings...), out.handle)
 	if err != nil {
