@@ -222,6 +222,12 @@ func TestElectionRepeatsNoWaitingDelayedMessage(t *testing.T) {
 	wantEachOnce(c, "reminders", 2)
 
 	c.Isolate(former)
+	c.Eventually("the former leader steps down", func() error {
+		if status, _ := c.Broker(former).LocalReplica(api.TopicPartition{Topic: mq.DelayQueue}); status.Ready {
+			return errors.New("it has not")
+		}
+		return nil
+	})
 	c.Restart(home)
 	wantEachOnce(c, "lone", 2)
 	c.Heal(former)
