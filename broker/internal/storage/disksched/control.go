@@ -1,149 +1,206 @@
 package disksched
 
-import "time"
-
-const (
-	// rateMin and rateInitial are in bytes per second.
-	rateMin     = 2 << 20
-	rateInitial = 16 << 20
-
-	// A commit is late if it takes a quarter longer than usual, and allowance more.
-	allowance = 4 * time.Millisecond
-
-	// The rate falls by backOff in a late round. It grows by stepMin at first, and faster in each further timely round.
-	// So it stays below the disk's limit for some seconds, and a cloud volume regains the burst that absorbs uneven reads.
-	backOff          = 0.8
-	stepMin, stepMax = 0.001, 0.5
-	stepGrowth       = 1.15
-	stepBelowCeiling = 0.1
-
-	// A probe follows probeAfterLate late rounds in a row. A high usual latency is also probed, because the load
-	// that caused it may be gone: probeFirst rounds after work has begun, and then every probeEvery rounds.
-	probeAfterLate = 4
-	probeFirst     = 5
-	probeEvery     = 60
-	// probeRounds are one round in which the disk's queue drains, and one that measures.
-	probeRounds = 2
+import (
+	"math"
+	"time"
 )
 
-// round is what happened between two decisions.
+const (
+	// rateMin is in bytes per second.
+	rateMin = 2 << 20
+
+	// A commit is late if it takes a quarter longer than usual, and an allowance more. A throttle begins only for a
+	// delay that clients notice, and then aims at an empty queue in the disk.
+	allowanceFree, allowanceThrottled = 10 * time.Millisecond, 4 * time.Millisecond
+
+	// A round lasts for roundMin and for twice the usual latency. That of a probe waits up to probeWait for many commits.
+	roundMin, probeWait = 100 * time.Millisecond, 400 * time.Millisecond
+
+	// manyCommits show a latency reliably.
+	manyCommits = 8
+
+	// quietAfter is the time without background work after which commits have their usual latency.
+	quietAfter = time.Second
+
+	// A probe needs probeAfterLate late rounds in a row, with manyCommits that have together lost probeAfterLost.
+	probeAfterLate = 3
+	probeAfterLost = 250 * time.Millisecond
+
+	// The usual latency expires, because the load that caused it may be gone. A probe's result lasts for usualPerProbe
+	// times the probe's duration, which bounds the share of the time that probes take on a disk that is slow by itself.
+	usualLasts, usualLastsMax = 3 * time.Second, 20 * time.Second
+	usualPerProbe             = 20
+
+	// A throttle starts at backOff times the disk's limit, and its rate doubles so many times until it expires.
+	backOff, nearLimit = 0.8, 0.9
+	doublings          = 8
+	throttleLasts      = 8 * time.Second
+)
+
+// round is what happened between two decisions. It has at least one commit.
 type round struct {
-	commits, late int
-	latency       time.Duration // the sum over the commits
-	bytes         int64         // of background work
-	limited       bool          // some of that work has waited
+	end                   time.Time
+	commits               int
+	fastest, median, high time.Duration // high is the upper quartile
+	achieved              float64       // bytes of background work per second
 }
 
-// control finds the highest rate of background work at which most commits are timely. It has no clock.
+// throttle is a rate that grows with the time, whether or not there are commits, and then expires.
+type throttle struct {
+	diskLimit float64 // the rate that background work achieved while commits were late
+	began     time.Time
+}
+
+func (t throttle) active(now time.Time) bool { return now.Sub(t.began) < throttleLasts }
+
+// rate hardly grows in the first third of the time, as in TCP's CUBIC. A cloud volume meanwhile regains the burst that
+// absorbs uneven reads.
+func (t throttle) rate(now time.Time) float64 {
+	age := float64(now.Sub(t.began)) / float64(throttleLasts)
+	return max(backOff*t.diskLimit, rateMin) * math.Exp2(doublings*age*age*age)
+}
+
+// reached reports whether the work of a round ran near the disk's limit. Delays at a lower rate may have another cause.
+func (t throttle) reached(r round) bool { return t.active(r.end) && r.achieved > nearLimit*t.diskLimit }
+
+// lateRounds are the late rounds in a row.
+type lateRounds struct {
+	rounds, commits int
+	took, lost      time.Duration // by all those commits together
+}
+
+func (l lateRounds) lasting() bool {
+	return l.rounds >= probeAfterLate && l.commits >= manyCommits && l.lost >= probeAfterLost
+}
+
+// probe lowers background work to rateMin until one round has shown how fast commits are without it.
+type probe struct {
+	began  time.Time
+	loaded round // the round before
+}
+
+// control decides whether background work is throttled. It has no clock.
 //
-// Commits can be slow for other reasons: a slow disk, large writes, or a busy processor. So lateness is relative to the
-// latency without background work. If that work never pauses, a probe lowers it to rateMin for a moment. If commits are
-// no faster then, the work gets its rate back.
+// Commits can be slow for other reasons: a slow disk, large writes, or a busy processor. So work runs freely until
+// every commit of several rounds is late: a queue in the disk delays all commits, and a busy processor only some. A
+// probe follows, and a throttle if commits are timely during it. Its rate grows until it expires, or until late
+// commits show that it has reached the disk's limit again, which renews it.
 type control struct {
-	rate, step float64
-	ceiling    float64       // the rate that was achieved at the disk's limit
-	usual      time.Duration // the mean latency of commits without background work
+	usual      time.Duration // the high latency of rounds without background work
+	usualUntil time.Time
+	worked     time.Time // the end of the last round with background work
 
-	// These count consecutive rounds.
-	quiet, late, sinceMeasured, probeLeft int
-
-	timelyRate    float64       // the rate before the late rounds
-	loadedLatency time.Duration // the mean latency before the probe
+	late     lateRounds
+	probe    *probe
+	throttle throttle
 }
 
-func newControl() control {
-	return control{rate: rateInitial, timelyRate: rateInitial, step: stepBelowCeiling}
+// limit returns the rate in effect, if there is one.
+func (c *control) limit(now time.Time) (rate float64, limited bool) {
+	switch {
+	case c.probe != nil:
+		return rateMin, true
+	case c.throttle.active(now):
+		return c.throttle.rate(now), true
+	}
+	return 0, false
 }
 
 // target is the latency above which a commit is late.
-func (c *control) target() time.Duration { return c.usual + c.usual/4 + allowance }
-
-// limit is the rate in effect.
-func (c *control) limit() float64 {
-	if c.probeLeft > 0 {
-		return rateMin
-	}
-	return c.rate
-}
-
-// observe takes a round with at least one commit, in which background work has achieved a rate.
-func (c *control) observe(r round, achieved float64) {
-	mean := r.latency / time.Duration(r.commits)
-	c.usual = min(c.usual, 2*mean)
+func (c *control) target(now time.Time) time.Duration {
 	switch {
-	case c.probeLeft > 0:
-		c.probe(mean)
-	case achieved <= rateMin && !r.limited:
-		c.observeQuiet(mean)
+	case c.throttle.active(now):
+		return c.usual + c.usual/4 + allowanceThrottled
+	case now.Before(c.usualUntil):
+		return c.usual + c.usual/4 + allowanceFree
+	}
+	return allowanceFree
+}
+
+// roundTime is the time after which a round with so many commits ends.
+func (c *control) roundTime(commits int) time.Duration {
+	if c.probe != nil && commits < manyCommits {
+		return max(probeWait, 2*c.usual)
+	}
+	return max(roundMin, 2*c.usual)
+}
+
+// counts reports whether a commit that began at some time belongs to the round. A probe first lets the disk's queue
+// drain, which takes as long as the commits before it.
+func (c *control) counts(began time.Time) bool {
+	return c.probe == nil || began.Sub(c.probe.began) >= c.probe.loaded.median
+}
+
+func (c *control) observe(r round) {
+	if r.commits >= manyCommits { // they are no faster beside background work than without it
+		c.usual = min(c.usual, 2*r.median)
+	}
+	switch {
+	case c.probe != nil:
+		c.endProbe(r.end, r.high)
+	case r.achieved <= rateMin:
+		c.observeQuiet(r)
+	case c.isLate(r):
+		c.worked = r.end
+		c.observeLate(r)
 	default:
-		c.adjust(r, achieved)
-		c.considerProbe(mean)
+		c.worked = r.end
+		c.late = lateRounds{}
 	}
 }
 
-// observeUnlimited takes the rate that background work has achieved while there were no commits.
-func (c *control) observeUnlimited(achieved float64) {
-	if backOff*achieved > c.rate { // that may have been the disk's limit
-		c.rate, c.step = backOff*achieved, stepMin
-	}
-	c.timelyRate = max(c.timelyRate, c.rate)
-	c.late = 1 // the disk's queue may be long, so the first late round counts
-}
-
-func (c *control) observeQuiet(mean time.Duration) {
-	c.quiet++
-	if c.quiet >= probeRounds {
-		c.usual = (c.usual + mean) / 2
-		c.late, c.sinceMeasured = 0, probeEvery-probeFirst
-	}
-}
-
-// adjust ignores a single late round, which may be a pause of the disk or of the process.
-func (c *control) adjust(r round, achieved float64) {
-	c.quiet = 0
-	if 2*r.late > r.commits {
-		c.late++
-		if c.late > 1 {
-			c.reduce(achieved)
-		}
+// observeQuiet ignores a short pause of the work, such as that between two fetches. The disk's queue may still be long.
+func (c *control) observeQuiet(r round) {
+	if r.end.Sub(c.worked) < quietAfter {
 		return
 	}
-	if r.limited && c.rate < 2*achieved {
-		c.rate *= 1 + c.step
-		c.step = min(stepGrowth*c.step, stepMax)
-	}
-	c.late, c.timelyRate = 0, c.rate
+	c.usual, c.usualUntil = (c.usual+r.high)/2, r.end.Add(usualLasts)
+	c.late = lateRounds{}
 }
 
-// reduce lowers the rate. Its growth starts over only if it had reached the disk's limit. Otherwise stalls with another
-// cause, if they came every few seconds, would keep the rate at its minimum.
-func (c *control) reduce(achieved float64) {
-	if c.rate >= c.ceiling {
-		c.step = stepMin
-		c.ceiling = max(achieved, c.ceiling*backOff)
-	} else {
-		c.step = min(2*c.step, stepBelowCeiling)
+// observeIdle ends the throttle and the probe, because there are no commits to protect or to measure.
+func (c *control) observeIdle(now time.Time) {
+	if c.probe != nil {
+		c.endProbe(now, c.probe.loaded.median)
 	}
-	c.rate = max(backOff*min(c.rate, achieved), c.rate/2, rateMin)
+	c.late, c.throttle = lateRounds{}, throttle{}
 }
 
-func (c *control) considerProbe(mean time.Duration) {
-	c.sinceMeasured++
-	stale := c.usual > allowance && c.sinceMeasured >= probeEvery
-	if stale || c.late >= probeAfterLate {
-		c.probeLeft, c.loadedLatency = probeRounds, mean
+func (c *control) isLate(r round) bool {
+	if c.throttle.active(r.end) {
+		return r.median > c.target(r.end)
+	}
+	return r.fastest > c.target(r.end)
+}
+
+// observeLate ignores a single late round, which may be a pause of the disk or of the process.
+func (c *control) observeLate(r round) {
+	c.late.rounds++
+	c.late.commits += r.commits
+	c.late.took += time.Duration(r.commits) * r.median
+	c.late.lost += time.Duration(r.commits) * (r.median - c.target(r.end))
+	atLimit := c.late.rounds > 1 && c.throttle.reached(r)
+	unchecked := r.end.Sub(c.usualUntil) > throttleLasts // one wrong probe must not renew throttles for ever
+	switch {
+	case c.late.lasting(), atLimit && unchecked:
+		c.probe = &probe{began: r.end, loaded: r}
+	case atLimit:
+		c.throttle = throttle{diskLimit: r.achieved, began: r.end}
 	}
 }
 
-func (c *control) probe(mean time.Duration) {
-	c.probeLeft--
-	if c.probeLeft > 0 {
+// endProbe takes the latency that commits had during the probe.
+func (c *control) endProbe(now time.Time, latency time.Duration) {
+	loaded, took := c.probe.loaded, now.Sub(c.probe.began)
+	loadedLatency := c.late.took / time.Duration(c.late.commits)
+	c.usual, c.usualUntil = latency, now.Add(min(usualPerProbe*took, usualLastsMax))
+	c.probe, c.late = nil, lateRounds{}
+	if loadedLatency <= c.target(now) {
 		return
 	}
-	stillLate := mean > c.target()
-	c.usual = mean
-	c.late, c.sinceMeasured = 0, 0
-	if stillLate || c.loadedLatency <= c.target() {
-		c.rate, c.step = c.timelyRate, stepMax
+	limit := loaded.achieved
+	if c.throttle.active(now) { // one slow round must not lower the rate by much
+		limit = max(limit, backOff*c.throttle.diskLimit)
 	}
+	c.throttle = throttle{diskLimit: limit, began: now}
 }

@@ -94,8 +94,10 @@ func (m *model) lightLoad() { m.commits(6*kib, 2*ms, nil) }
 func (m *model) work(w raftlog.Work, streams int, bytes int64) {
 	for range streams {
 		m.repeat(func() {
-			m.transfer(bytes)
-			m.Wait(w, nil, bytes)
+			m.Wait(w, nil, m.depth.run(func() int64 {
+				m.transfer(bytes)
+				return bytes
+			}))
 		})
 	}
 }

@@ -2,6 +2,7 @@ package disksched
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -9,13 +10,8 @@ import (
 )
 
 const (
-	// A round lasts for roundMin and roundCommits, or else ends with the first commit after roundMax.
-	roundMin, roundMax = 100 * time.Millisecond, 300 * time.Millisecond
-	roundCommits       = 8
 	// idleAfter is the time without commits after which background work is unlimited.
 	idleAfter = time.Second
-	// limitKnownFor is how long a disk counts as limited after a late round, even if nothing waits.
-	limitKnownFor = 10 * time.Second
 	// burst is the time for which unused rate is saved.
 	burst = 10 * time.Millisecond
 	// waitMax is well below the timeouts of fetches and of replication.
@@ -34,17 +30,20 @@ type Scheduler struct {
 
 	mu      sync.Mutex
 	control control
-	round   round
-	began   time.Time // of the round
+	depth   depth
 	queue   queue
 	usage   [classes]Usage
 	timer   *time.Timer
 
+	// These describe the current round.
+	began     time.Time
+	latencies []time.Duration
+	bytes     int64
+
 	credit   float64 // bytes; work goes on while it is not negative
 	credited time.Time
 
-	// These are the last read from the disk, the last one that had to wait, and the last reduction of the rate.
-	read, readWaited, reduced time.Time
+	read time.Time // the last read from the disk
 
 	committing int
 	wasLate    bool      // the last commit
@@ -54,7 +53,7 @@ type Scheduler struct {
 // New returns a scheduler that delays work until ctx ends. Without a meter, all reads count as cached.
 func New(ctx context.Context, meter Meter) *Scheduler {
 	now := time.Now()
-	return &Scheduler{ctx: ctx, meter: meter, control: newControl(), began: now, credited: now}
+	return &Scheduler{ctx: ctx, meter: meter, began: now, credited: now}
 }
 
 // Commit implements raftlog.Scheduler.
@@ -63,17 +62,11 @@ func (s *Scheduler) Commit(sync func() error) error {
 	return sync()
 }
 
-// Begin notes a commit of several syncs, whose latency cannot be compared with that of others. Work yields while it is
-// overdue. The caller must call end once.
+// Begin notes a commit of several syncs, whose latency cannot be compared with that of others. Throttled work yields
+// while it is overdue. The caller must call end once.
 func (s *Scheduler) Begin() (end func()) {
-	s.beginCommit()
-	return func() { s.endCommit(time.Now().Add(-s.usual()), true) }
-}
-
-func (s *Scheduler) usual() time.Duration {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.control.usual
+	began := s.beginCommit()
+	return func() { s.endCommit(began, false) }
 }
 
 func (s *Scheduler) beginCommit() time.Time {
@@ -98,26 +91,28 @@ func (s *Scheduler) endCommit(began time.Time, complete bool) {
 		return
 	}
 	took := now.Sub(began)
-	s.round.commits++
-	s.round.latency += took
-	s.wasLate = took > s.control.target()
-	if s.wasLate {
-		s.round.late++
+	s.wasLate = took > s.control.target(now)
+	if !s.control.counts(began) {
+		s.beginRound(now)
+		return
 	}
-	if lasted := now.Sub(s.began); lasted >= roundMax || lasted >= roundMin && s.round.commits >= roundCommits {
-		before := s.control.rate
-		s.control.observe(s.endRound(now))
-		if s.control.rate < before {
-			s.reduced = now
-		}
+	s.latencies = append(s.latencies, took)
+	if now.Sub(s.began) >= s.control.roundTime(len(s.latencies)) {
+		s.endRound(now)
+		s.dispatch(now, 0)
 	}
-	s.dispatch(now)
 }
 
-func (s *Scheduler) endRound(now time.Time) (r round, achieved float64) {
-	r, achieved = s.round, float64(s.round.bytes)/now.Sub(s.began).Seconds()
-	s.round, s.began = round{limited: !s.queue.empty()}, now
-	return r, achieved
+func (s *Scheduler) beginRound(now time.Time) {
+	s.began, s.latencies, s.bytes = now, s.latencies[:0], 0
+}
+
+func (s *Scheduler) endRound(now time.Time) {
+	slices.Sort(s.latencies)
+	n := len(s.latencies)
+	s.control.observe(round{end: now, commits: n, fastest: s.latencies[0], median: s.latencies[(n-1)/2],
+		high: s.latencies[3*n/4], achieved: float64(s.bytes) / now.Sub(s.began).Seconds()})
+	s.beginRound(now)
 }
 
 // Read implements raftlog.Scheduler.
@@ -126,7 +121,7 @@ func (s *Scheduler) Read(w raftlog.Work, urgent func() bool, read func()) {
 		read()
 		return
 	}
-	s.Wait(w, urgent, s.meter(read))
+	s.Wait(w, urgent, s.depth.run(func() int64 { return s.meter(read) }))
 }
 
 // Wait implements raftlog.Scheduler.
@@ -159,17 +154,25 @@ func (s *Scheduler) enqueue(w raftlog.Work, bytes int64) *waiter {
 	defer s.mu.Unlock()
 	now := s.advance()
 	s.usage[w].Bytes += bytes
-	s.round.bytes += bytes
+	s.bytes += bytes
 	if w == raftlog.WorkRead {
 		s.read = now
 	}
-	if s.queue.empty() && s.credit >= 0 {
+	s.depth.note(now)
+	_, limited := s.control.limit(now)
+	room := s.depth.room(s.control.usual)
+	mayGoOn := room > 0 || w != raftlog.WorkRead || s.idle(now) // only replays have many readers
+	if !limited && mayGoOn {
+		// The work keeps its turn. If all readers took turns, the kernel's read-ahead would fill the disk's queue.
+		s.dispatch(now, room-1)
+		return nil
+	}
+	if limited && s.queue.empty() && s.credit >= 0 {
 		s.credit -= float64(bytes)
 		return nil
 	}
-	s.round.limited = true
 	waiting := s.queue.push(w, bytes)
-	s.dispatch(now)
+	s.dispatch(now, 0)
 	return waiting
 }
 
@@ -178,9 +181,6 @@ func (s *Scheduler) leave(w *waiter, began time.Time) {
 	defer s.mu.Unlock()
 	s.queue.remove(w)
 	s.usage[w.work].Waited += time.Since(began)
-	if w.work == raftlog.WorkRead {
-		s.readWaited = time.Now()
-	}
 }
 
 // LimitsReads reports whether consumers read more from the disk than commits allow. A consumer should then start one
@@ -188,11 +188,9 @@ func (s *Scheduler) leave(w *waiter, began time.Time) {
 func (s *Scheduler) LimitsReads() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now := time.Now()
-	if s.idle(now) || now.Sub(s.read) >= waitMax {
-		return false
-	}
-	return now.Sub(s.readWaited) < idleAfter || now.Sub(s.reduced) < limitKnownFor
+	now := s.advance()
+	_, limited := s.control.limit(now)
+	return limited && now.Sub(s.read) < waitMax
 }
 
 func (s *Scheduler) idle(now time.Time) bool {
@@ -200,39 +198,44 @@ func (s *Scheduler) idle(now time.Time) bool {
 }
 
 // patience is the time after which commits are overdue. One late commit is no evidence of a queue in the disk.
-func (s *Scheduler) patience() time.Duration {
+func (s *Scheduler) patience(now time.Time) time.Duration {
 	if s.wasLate {
-		return s.control.target()
+		return s.control.target(now)
 	}
-	return 3 * s.control.target()
+	return 3 * s.control.target(now)
 }
 
-// advance brings the credit up to the present, which it returns. While commits are overdue, the credit grows only at
-// rateMin. That bounds the disk's queue in the rounds that the control needs to react.
+// advance brings the credit up to the present, which it returns. While commits are overdue, a throttle's credit grows
+// only at rateMin. That bounds the disk's queue in the rounds that the control needs to react.
 func (s *Scheduler) advance() time.Time {
 	now := time.Now()
 	passed, overdue := now.Sub(s.credited), time.Duration(0)
 	s.credited = now
 	if s.idle(now) {
+		s.control.observeIdle(now)
+		s.beginRound(now)
+	}
+	rate, limited := s.control.limit(now)
+	if !limited {
 		s.credit = 0
-		if now.Sub(s.began) >= idleAfter {
-			_, achieved := s.endRound(now)
-			s.control.observeUnlimited(achieved)
-		}
 		return now
 	}
 	if s.committing > 0 {
-		overdue = min(passed, max(now.Sub(s.progress)-s.patience(), 0))
+		overdue = min(passed, max(now.Sub(s.progress)-s.patience(now), 0))
 	}
-	rate := s.control.limit()
 	s.credit += rate*(passed-overdue).Seconds() + rateMin*overdue.Seconds()
 	s.credit = min(s.credit, rate*burst.Seconds())
 	return now
 }
 
-// dispatch releases the work for which there is credit, and sets the timer for the rest.
-func (s *Scheduler) dispatch(now time.Time) {
-	for !s.queue.empty() && (s.credit >= 0 || s.idle(now)) {
+// dispatch releases the work for which there is credit, or without a throttle as many waiters as there is room for. It
+// sets the timer for the rest.
+func (s *Scheduler) dispatch(now time.Time, room int) {
+	rate, limited := s.control.limit(now)
+	if limited || s.idle(now) {
+		room = s.queue.length
+	}
+	for ; room > 0 && !s.queue.empty() && (s.credit >= 0 || !limited); room-- {
 		w := s.queue.pop()
 		s.credit -= float64(w.bytes)
 		close(w.released)
@@ -240,8 +243,10 @@ func (s *Scheduler) dispatch(now time.Time) {
 	if s.queue.empty() {
 		return
 	}
-	due := time.Duration(-s.credit / s.control.limit() * float64(time.Second))
-	due = min(max(due, time.Millisecond), pollEvery)
+	due := depthTime
+	if limited {
+		due = min(max(time.Duration(-s.credit/rate*float64(time.Second)), time.Millisecond), pollEvery)
+	}
 	if s.timer == nil {
 		s.timer = time.AfterFunc(due, s.onTimer)
 	} else {
@@ -252,7 +257,7 @@ func (s *Scheduler) dispatch(now time.Time) {
 func (s *Scheduler) onTimer() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.dispatch(s.advance())
+	s.dispatch(s.advance(), max(s.depth.room(s.control.usual), 1)) // the reads under way may hang
 }
 
 // Usage has the totals of one class of work.

@@ -1,7 +1,7 @@
 package disksched
 
 import (
-	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -40,6 +40,58 @@ func TestCommitsComeFirst(t *testing.T) {
 	}
 }
 
+// Commits that are rare, or that saturate the disk themselves, are protected too.
+func TestOtherLoadsOnAVolume(t *testing.T) {
+	for name, c := range map[string]struct {
+		writers    int
+		bytes      int64
+		pause, p50 time.Duration
+		share      float64
+	}{
+		"two commits a second":    {1, 6 * kib, 500 * ms, 6 * ms, 0.85},
+		"twenty commits a second": {1, 6 * kib, 50 * ms, 6 * ms, 0.85},
+		"bulk writers":            {4, mib, 0, 230 * ms, 0.2}, // 160 ms alone, and 260 ms beside a free replay
+	} {
+		t.Run(name, func(t *testing.T) {
+			onDisk(t, smallVolume, func(t *testing.T, m *model) {
+				for range c.writers {
+					m.commits(c.bytes, c.pause, nil)
+				}
+				time.Sleep(3 * time.Second)
+				m.replay()
+				if r := m.measure(t, 30*time.Second); r.p50 > c.p50 || r.shares[raftlog.WorkRead] < c.share {
+					t.Error("commits are late, or the replay is slow")
+				}
+			})
+		})
+	}
+}
+
+// The first reads of all partitions reach the disk together. They must not keep its queue that long.
+func TestQueueIsShortBeforeTheThrottle(t *testing.T) {
+	onDisk(t, smallVolume, func(t *testing.T, m *model) {
+		m.lightLoad()
+		time.Sleep(time.Second)
+		m.work(raftlog.WorkRead, 33, 256*kib) // 330 ms
+		if m.measure(t, time.Second).p99 > 150*ms {
+			t.Error("commits wait behind all readers")
+		}
+	})
+}
+
+// The disk's queue is still long when a fetch has ended. The commits behind it do not have their usual latency.
+func TestPauseBetweenFetchesIsNoEvidence(t *testing.T) {
+	var c control
+	now := time.Now()
+	for _, achieved := range []float64{25 * mib, 25 * mib, 0, 0, 25 * mib} {
+		now = now.Add(200 * ms)
+		c.observe(round{end: now, commits: 3, fastest: 100 * ms, median: 100 * ms, high: 100 * ms, achieved: achieved})
+	}
+	if c.probe == nil || c.usual != 0 {
+		t.Errorf("%+v", c)
+	}
+}
+
 func TestLatencyOfAPastLoadIsForgotten(t *testing.T) {
 	onDisk(t, smallVolume, func(t *testing.T, m *model) {
 		stop := m.commits(4*mib, 0, nil)
@@ -50,48 +102,6 @@ func TestLatencyOfAPastLoadIsForgotten(t *testing.T) {
 		time.Sleep(6 * time.Second)
 		expectTimelyCommits(t, m)
 	})
-}
-
-// Work that does not cause the delays of commits keeps its throughput.
-func TestInnocentWork(t *testing.T) {
-	type delay func(*rand.Rand) time.Duration
-	none := func(*rand.Rand) time.Duration { return 0 }
-	for name, c := range map[string]struct {
-		disk  disk
-		pause time.Duration
-		delay delay
-		share float64
-	}{
-		"fast disk":             {nvme, 2 * ms, none, 0.98},
-		"rare commits":          {smallVolume, 5 * time.Second, none, 0.9},
-		"a commit every second": {smallVolume, 900 * ms, none, 0.7},
-		"slow syncs":            {nvme, 2 * ms, func(*rand.Rand) time.Duration { return 30 * ms }, 0.9},
-		"busy processor": {nvme, 2 * ms, func(r *rand.Rand) time.Duration {
-			return time.Duration(r.ExpFloat64() * float64(3*ms))
-		}, 0.85},
-		"a stall every two seconds": {gp3, 2 * ms, func(*rand.Rand) time.Duration {
-			if time.Now().UnixMilli()%2000 < 400 {
-				return 20 * ms
-			}
-			return 0
-		}, 0.4},
-		"erratic syncs": {nvme, 2 * ms, func(r *rand.Rand) time.Duration {
-			return time.Duration(r.Int64N(int64(40 * ms)))
-		}, 0.75},
-	} {
-		t.Run(name, func(t *testing.T) {
-			onDisk(t, c.disk, func(t *testing.T, m *model) {
-				random := rand.New(rand.NewPCG(1, 2))
-				m.commits(6*kib, c.pause, func() time.Duration { return c.delay(random) })
-				time.Sleep(time.Second)
-				m.work(raftlog.WorkRead, 10, 256*kib)
-				time.Sleep(6 * time.Second) // the rate grows from rateInitial
-				if m.measure(t, 10*time.Second).shares[raftlog.WorkRead] < c.share {
-					t.Errorf("the replay gets less than %.2f", c.share)
-				}
-			})
-		})
-	}
 }
 
 func TestRateReturnsIfSyncsSlowDownByThemselves(t *testing.T) {
@@ -151,12 +161,19 @@ func TestNoClassStarves(t *testing.T) {
 
 func TestWorkGoesOnWhileACommitHangs(t *testing.T) {
 	onDisk(t, smallVolume, func(t *testing.T, m *model) {
-		m.commits(kib, 0, func() time.Duration { return time.Hour })
+		stop := m.commits(6*kib, 2*ms, nil)
 		m.replay()
+		time.Sleep(4 * time.Second) // a throttle begins
+		stop()
+		m.commits(kib, 0, func() time.Duration { return time.Hour })
 		time.Sleep(time.Second)
-		rate := m.measure(t, 10*time.Second).shares[raftlog.WorkRead] * m.bytesPerSecond
+		rate := m.measure(t, 4*time.Second).shares[raftlog.WorkRead] * m.bytesPerSecond
 		if rate < 0.9*rateMin || rate > 1.1*rateMin {
 			t.Errorf("%.0f bytes per second", rate)
+		}
+		time.Sleep(throttleLasts)
+		if m.measure(t, time.Second).shares[raftlog.WorkRead] < 0.9 {
+			t.Error("the throttle has not expired")
 		}
 	})
 }
@@ -187,7 +204,8 @@ func TestWhoWaits(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			onDisk(t, smallVolume, func(t *testing.T, m *model) {
 				m.lightLoad()
-				time.Sleep(time.Second)
+				m.replay()
+				time.Sleep(4 * time.Second) // a throttle begins
 				m.Wait(raftlog.WorkScrub, nil, 1<<40)
 				m.meter = func(func()) int64 { return c.fromDisk }
 				began := time.Now()
@@ -223,8 +241,8 @@ func TestDirectWriteIsPartOfItsCommit(t *testing.T) {
 		direct, _ := fsys.(vfs.DirectFS).OpenDirect("journal")
 		_, _ = direct.WriteAt(make([]byte, 4*kib), 0)
 		_ = file.Datasync()
-		if want := (round{commits: 1, latency: m.latency}); m.round != want || m.committing != 0 {
-			t.Errorf("%+v, with %d commits under way", m.round, m.committing)
+		if got := m.Scheduler.latencies; !slices.Equal(got, []time.Duration{m.latency}) || m.committing != 0 {
+			t.Errorf("%+v, with %d commits under way", got, m.committing)
 		}
 	})
 }
