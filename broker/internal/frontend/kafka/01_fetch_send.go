@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/maphash"
@@ -14,6 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/offsetstopic"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -99,14 +99,18 @@ func literalSpan(b []byte) span { return span{size: len(b), pieces: [][]byte{b}}
 // isEmptied reports whether compaction has left only a batch's header. A read returns such a batch only at its end.
 func isEmptied(batch []byte) bool { return len(batch) <= record.HeaderSize }
 
-func baseOffsetOf(batch []byte) record.Offset { return record.Offset(binary.BigEndian.Uint64(batch)) }
+// lastOffsetOf returns the offset at which to read a batch again. The log may start after its first record.
+func lastOffsetOf(batch []byte) record.Offset {
+	header, _ := record.ParseHeader(batch) // if it is invalid, the second read fails
+	return header.LastOffset()
+}
 
 func appendBatch(spans []span, tp api.TopicPartition, batch []byte) []span {
 	if isEmptied(batch) || tp.Topic == offsetstopic.Name {
 		return append(spans, literalSpan(slices.Clone(batch)))
 	}
 	if last := &spans[len(spans)-1]; last.from.Topic == "" || last.size+len(batch) > spanBytes {
-		spans = append(spans, span{from: api.FetchPartition{TopicPartition: tp, Offset: baseOffsetOf(batch)}})
+		spans = append(spans, span{from: api.FetchPartition{TopicPartition: tp, Offset: lastOffsetOf(batch)}})
 	}
 	last := &spans[len(spans)-1]
 	last.pieces = append(last.pieces, batch)
@@ -218,7 +222,7 @@ func (f *fetchSender) reload(s span) error {
 	})
 	batches, err := f.readAgain(s, &borrowed)
 	if err != nil {
-		f.conn.log.Debug("closing a Kafka connection", "error", err)
+		f.conn.log.Info("closing the connection of a slow Kafka consumer", "error", err)
 		return err
 	}
 	f.mu.Lock()
@@ -227,14 +231,13 @@ func (f *fetchSender) reload(s span) error {
 	return nil
 }
 
-// readAgain reads the local replica, which may have become a follower. Quotas have counted the first read.
+// readAgain returns the batches of a span. Quotas have counted the first read.
 func (f *fetchSender) readAgain(s span, borrowed *lent) (batches [][]byte, err error) {
 	ctx, cancel := context.WithTimeout(ops.Paid(math.MaxInt).Context(f.conn.present), callTimeout)
 	defer cancel()
 	from := s.from
 	for from.MaxBytes = s.size; from.MaxBytes > 0; {
-		results, err := f.service.fetchComplete(ctx,
-			api.FetchRequest{Partitions: []api.FetchPartition{from}, MaxBytes: from.MaxBytes, Local: true})
+		results, err := f.readAnywhere(ctx, from)
 		borrowed.add(results)
 		if err != nil {
 			return nil, err
@@ -258,6 +261,18 @@ func (f *fetchSender) readAgain(s span, borrowed *lent) (batches [][]byte, err e
 		return nil, fmt.Errorf("%s/%d at offset %d: %w", from.Topic, from.Partition, s.from.Offset, errLogChanged)
 	}
 	return batches, nil
+}
+
+// readAnywhere reads the local replica, which may have become a follower. If that has failed or moved to another broker,
+// it reads from the leader.
+func (f *fetchSender) readAnywhere(ctx context.Context, from api.FetchPartition) ([]api.FetchResult, error) {
+	req := api.FetchRequest{Partitions: []api.FetchPartition{from}, MaxBytes: from.MaxBytes, Local: true}
+	results, err := f.service.fetchComplete(ctx, req)
+	if err != nil || !anywhere.Transient(results[0].Err) {
+		return results, err
+	}
+	req.Local, req.Forward, req.MaxWait = false, true, callTimeout
+	return f.service.fetchComplete(ctx, req)
 }
 
 func hashOf(pieces [][]byte) uint64 {

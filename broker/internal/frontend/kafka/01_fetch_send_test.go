@@ -61,7 +61,7 @@ func startSlowFetch(t *testing.T, version int16, wrap bool) slowFetch {
 	for i := range 30 {
 		value := strings.Repeat(string(rune('A'+i)), []int{10, 30_000, 400_000}[i%3])
 		tp := api.TopicPartition{Topic: "orders", Partition: int32(i % 2)}
-		if _, err := f.Append(t.Context(), api.AppendRequest{TopicPartition: tp, Batch: batch(t, value)}); err != nil {
+		if _, err := f.Append(t.Context(), api.AppendRequest{TopicPartition: tp, Batch: batch(t, "", value)}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -139,6 +139,24 @@ func TestASlowConsumerGivesUpMemoryAndGetsItsResponse(t *testing.T) {
 			t.Errorf("two responses of %d bytes were charged as %d", once, got)
 		}
 		f.reclaim(t)
+	}
+}
+
+func TestAResponseOutlastsChangesThatKeepItsBatches(t *testing.T) {
+	for name, change := range map[string]func(*fakeBroker){
+		"the log starts inside a batch": func(b *fakeBroker) { b.starts[1] = 1 },
+		"the replica has moved":         func(b *fakeBroker) { b.moved = true },
+	} {
+		f := startSlowFetch(t, 12, false)
+		want := f.unhindered(t)
+		f.reclaim(t)
+		f.broker.mu.Lock()
+		change(f.broker)
+		f.broker.mu.Unlock()
+		got := make([]byte, len(want))
+		if _, err := io.ReadFull(f.conn, got); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("%s: the response differs: %v", name, err)
+		}
 	}
 }
 

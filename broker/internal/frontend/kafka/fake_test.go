@@ -31,6 +31,7 @@ type fakeBroker struct {
 	mu      sync.Mutex
 	logs    [2][][]byte
 	next    [2]record.Offset
+	starts  [2]record.Offset
 	epochs  [2]int32
 	changed chan struct{}
 	hold    map[int32]chan struct{} // partitions whose appends wait
@@ -44,6 +45,7 @@ type fakeBroker struct {
 	id        [16]byte // of the topic; zero: there is none
 	syncs     int      // calls of SyncMetadata
 	meanwhile func()   // happens during each fetch
+	moved     bool     // this broker has no replicas, so a fetch must be forwarded
 	lags      bool     // SyncMetadata fails: the metadata may be old
 	lent      atomic.Int64
 	lends     bool // fetched batches are in memory that is zeroed when it is given back
@@ -132,6 +134,13 @@ func (f *fakeBroker) fetchNow(req api.FetchRequest) (out []api.FetchResult, n in
 	defer f.mu.Unlock()
 	for _, p := range req.Partitions {
 		r := api.FetchResult{TopicPartition: p.TopicPartition, Err: known(p.TopicPartition)}
+		switch {
+		case r.Err != nil:
+		case f.moved && !req.Forward:
+			r.Err = api.Errorf(api.CodeNotLeader, "the replica has moved")
+		case p.Offset < f.starts[p.Partition]:
+			r.Err = api.Errorf(api.CodeOffsetOutOfRange, "the offset is before the log start")
+		}
 		if r.Err != nil {
 			n++
 		} else {
