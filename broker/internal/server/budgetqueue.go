@@ -16,10 +16,17 @@ type waiter struct {
 	passed int64
 }
 
-// limit is the size, or less while the broker's total is short. The shares shrink in proportion.
+// grownBytesMax bounds a Budget that uses free memory. It is what responses may take without a memory limit.
+const grownBytesMax = 512 << 20
+
+// limit is the size, less while the broker's total is short, or more after UseFreeMemory. The shares change in
+// proportion.
 func (b *Budget) limit() int64 {
 	whole := b.shares.whole
 	limit := b.shares.claim.Limit(whole.size, whole.used.Load())
+	if b.shares.usesFree {
+		limit = max(limit, min(b.shares.claim.Spare(whole.used.Load()), grownBytesMax))
+	}
 	if b == whole {
 		return limit
 	}

@@ -23,6 +23,7 @@ type budgetShares struct {
 	claim   *pool.Claim
 	// countsUnread says that Budget.unread is kept.
 	countsUnread bool
+	usesFree     bool // see UseFreeMemory
 
 	mu      sync.Mutex
 	tenants map[tenancy.Key]*Budget

@@ -33,6 +33,7 @@ type Delivery struct {
 	of          *Deliveries
 	asked, held int64
 	encodes     bool     // see BeginEncoded
+	shrinks     bool     // see AllowShrinking
 	share       *Budget  // nil until ChargeTo or Enter
 	conn        net.Conn // of an HTTP request, whose user may be unknown until Enter
 	responses   *Budget  // the user's share of Deliveries.responses
@@ -45,6 +46,7 @@ type Delivery struct {
 func newDeliveries(bytes int64) *Deliveries {
 	b := NewBudget(bytes)
 	b.shares.countsUnread = true
+	b.UseFreeMemory()
 	return &Deliveries{budget: b}
 }
 
@@ -113,7 +115,10 @@ func (d *Delivery) Enter(ctx context.Context, wait time.Duration) bool {
 	if d.share.Reserve(ctx, n, max(wait, deliveryWait)) != nil {
 		return false
 	}
-	d.held, d.allowed = n, d.readSize()
+	d.held, d.allowed = n, d.asked
+	if d.shrinks {
+		d.allowed = d.readSize()
+	}
 	d.note(d.allowed, 0)
 	d.sending.Store(0)
 	return true
@@ -141,7 +146,7 @@ func (d *Delivery) Sending(conn io.Closer) (sent func()) {
 		return func() {}
 	}
 	began := time.Now()
-	stop := d.share.Evict(conn, TransferTime(d.held)-time.Duration(d.sending.Load()))
+	stop := d.share.EvictReader(conn, TransferTime(d.held), time.Duration(d.sending.Load()))
 	return func() {
 		stop()
 		d.sending.Add(int64(time.Since(began)))

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"net"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -87,4 +89,55 @@ func TestWritesOfAReceiveShareOneTimeLimit(t *testing.T) {
 		}
 		t.Error("a slow reader keeps its memory while another waits")
 	})
+}
+
+// worker is a limited server's connection that only notes its end.
+type worker struct {
+	net.Conn
+	closed atomic.Bool
+}
+
+func (*worker) Write(b []byte) (int, error) { return len(b), nil }
+func (*worker) RemoteAddr() net.Addr        { return new(net.TCPAddr) }
+func (*worker) LocalAddr() net.Addr         { return new(net.TCPAddr) }
+
+func (w *worker) Close() error {
+	w.closed.Store(true)
+	return nil
+}
+
+type oneClient struct {
+	net.Listener
+	net.Conn
+}
+
+func (l oneClient) Accept() (net.Conn, error) { return l.Conn, nil }
+func (oneClient) Close() error                { return nil }
+
+func TestAConsumerMayWorkOnAMessageWhileOthersWait(t *testing.T) {
+	const messageBytes = 10 << 20
+	for readBytes, want := range map[int]time.Duration{100: TransferTime(messageBytes), messageBytes: StallTimeout} {
+		synctest.Test(t, func(t *testing.T) {
+			s, client := shortServer(), new(worker)
+			conn, err := s.Conns.Listener(oneClient{Conn: client}).Accept()
+			if err == nil {
+				_, err = conn.Write(make([]byte, readBytes))
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			ctx, next := s.Deliveries.Begin(t.Context(), messageBytes)
+			next.Enter(ctx, 0)
+			next.Leave(messageBytes)
+			defer next.Sending(conn)()
+			ctx, other := s.Deliveries.Begin(t.Context(), messageBytes)
+			go other.Enter(ctx, time.Hour)
+			time.Sleep(want - time.Second)
+			early := client.closed.Load()
+			time.Sleep(2 * time.Second)
+			if early || !client.closed.Load() {
+				t.Errorf("a consumer that has read %d bytes was not disconnected after %v", readBytes, want)
+			}
+		})
+	}
 }

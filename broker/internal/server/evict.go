@@ -21,6 +21,8 @@ const (
 	runGap = 8 * time.Second
 	// slowTransfer is the duration from which a transfer that succeeds ends a run.
 	slowTransfer = time.Second
+	// socketBytes is more than small socket buffers take from the broker while their client reads nothing.
+	socketBytes = 512 << 10
 )
 
 // transfer is a wait for a client that holds a part of a Budget.
@@ -30,6 +32,7 @@ type transfer struct {
 	reclaim      func() // replaces the closing of conn: see Reclaim
 	began        time.Time
 	allowed, age time.Duration // age is valid only during the checks
+	pause        time.Duration // is allowed instead, if the client may be working: see EvictReader
 	evicted      bool
 	// moved counts the connection's bytes, and movedAt is the age at which that count last changed.
 	moved   uint64
@@ -44,6 +47,13 @@ func (t *transfer) noteProgress() {
 			t.moved, t.movedAt = moved, t.age
 		}
 	}
+}
+
+// mayBeWorking reports whether the client has read messages, on which it may be working while it reads no others.
+func (t *transfer) mayBeWorking() bool {
+	nc, _ := t.conn.(net.Conn)
+	c := ownConn(nc)
+	return c != nil && c.footprint.written.Load() > socketBytes
 }
 
 // succeeded is for a transfer that has ended. Its connection may have been closed because of another transfer.
@@ -84,6 +94,13 @@ func (r *evictionRun) add() {
 // runs while nobody waits.
 func (b *Budget) Evict(conn io.Closer, after time.Duration) (stop func()) {
 	return b.watchTransfer(&transfer{share: b, conn: conn, began: time.Now(), allowed: after})
+}
+
+// EvictReader is Evict for messages that the client has to read. Many consumers do not read while they work on an
+// earlier message, so one that has read before has at least StallTimeout. It has already used some of its time.
+func (b *Budget) EvictReader(conn io.Closer, after, used time.Duration) (stop func()) {
+	return b.watchTransfer(&transfer{share: b, conn: conn, began: time.Now(), allowed: after - used,
+		pause: StallTimeout - used})
 }
 
 // Reclaim is Evict for data that can be read again. It calls release, and the client stays connected. A call that has
@@ -155,6 +172,9 @@ func (s *budgetShares) ageTransfers() (overdue []*list.Element) {
 		if halvings := t.share.evictions.halvings(); halvings > 0 && hasOlder[t.share] {
 			t.noteProgress()
 			allowed = min(allowed, t.movedAt+allowed>>halvings)
+		}
+		if t.mayBeWorking() {
+			allowed = max(allowed, t.pause)
 		}
 		hasOlder[t.share] = true
 		if t.age >= max(allowed, evictStep) && t.share.wanted() {

@@ -25,6 +25,7 @@ const (
 type footprint struct {
 	unanswered atomic.Int64 // bytes that were read since the last write, as of readAt
 	unsent     atomic.Int64 // bytes of the writes in progress
+	written    atomic.Int64 // bytes of the writes that have ended
 	// These are ages of the connection.
 	readAt, wroteAt, pausedUntil atomic.Int64
 }
@@ -56,6 +57,7 @@ func (c *Conn) beginWrite(bytes int) {
 func (c *Conn) endWrite(bytes int) {
 	if c.conns.limited {
 		c.footprint.unsent.Add(-int64(bytes))
+		c.footprint.written.Add(int64(bytes))
 	}
 }
 

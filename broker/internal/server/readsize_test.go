@@ -21,6 +21,7 @@ func readSlowly(t *testing.T, ds *Deliveries, clients, messageBytes int) (conns 
 		wg.Go(func() {
 			ctx, d := ds.BeginEncoded(t.Context(), 0)
 			d.ChargeTo(greedy)
+			d.AllowShrinking()
 			entered := d.Enter(ctx, time.Minute)
 			if !entered {
 				t.Error("a client has got no memory")
@@ -67,6 +68,7 @@ func TestManySlowReadersStayAndDelayNobody(t *testing.T) {
 		for who, wantShrunk := range map[api.Principal]bool{greedy: true, neighbor: false} {
 			ctx, d := ds.Begin(t.Context(), 0)
 			d.ChargeTo(who)
+			d.AllowShrinking()
 			began := time.Now()
 			d.Enter(ctx, 0)
 			if time.Since(began) > 0 || d.Shrunk() != wantShrunk {
@@ -93,6 +95,7 @@ func TestReadsShrinkAsTheNextPoolFills(t *testing.T) {
 	ds, responses := newDeliveries(32<<20), NewBudget(32<<20)
 	ds.Feed(responses)
 	ctx, d := ds.Begin(t.Context(), 0)
+	d.AllowShrinking()
 	for _, want := range []int{receiveBytes, 48 << 10, readBytesMin, readBytesMin} {
 		d.Enter(ctx, 0)
 		if got := d.Shrink(receiveBytes); got != want {

@@ -133,3 +133,17 @@ func TestSmallTenantsConnectWhenTheTotalHasShrunk(t *testing.T) {
 		t.Errorf("admitted: %v", got)
 	}
 }
+
+func TestUnreadResponsesUseHalfOfTheFreeMemory(t *testing.T) {
+	for _, free := range []int64{0, 200 << 20} {
+		s := shortServer()
+		s.Plan.Total.SetUncounted(s.Plan.Budget-free, 0)
+		taken := int64(0)
+		for s.Deliveries.budget.TryAcquire(1 << 20) {
+			taken += 1 << 20
+		}
+		if want := max(free/2, 2<<20); taken != want {
+			t.Errorf("responses take %d of %d free bytes, want %d", taken, free, want)
+		}
+	}
+}

@@ -34,7 +34,7 @@ type page struct {
 func readPartition(ctx context.Context, b api.Broker, tp api.TopicPartition, req ReadRequest) (ReadResult, error) {
 	req.Paid = cmp.Or(req.Paid, new(ops.Paid))
 	p := page{ReadResult: ReadResult{Next: req.Offset}, req: req}
-	gate := &pageGate{outer: memlimit.GateOf(ctx), shrinks: req.Shrinks}
+	gate := &pageGate{outer: memlimit.GateOf(ctx)}
 	defer func() { gate.close(int64(p.size)) }()
 	ctx = memlimit.WithGate(ctx, gate)
 	if err := p.fetch(ctx, b, tp, req.MaxWait); err != nil {
@@ -108,7 +108,6 @@ func (p *page) add(read *api.FetchResult) error {
 // that returns data until close, so a read that waits for records holds no memory.
 type pageGate struct {
 	outer   memlimit.Gate
-	shrinks bool
 	holding bool
 }
 
@@ -118,12 +117,7 @@ func (g *pageGate) Enter(ctx context.Context, wait time.Duration) bool {
 }
 
 // Shrink implements memlimit.Shrinker.
-func (g *pageGate) Shrink(bytes int) int {
-	if !g.shrinks {
-		return bytes
-	}
-	return memlimit.Shrink(g.outer, bytes)
-}
+func (g *pageGate) Shrink(bytes int) int { return memlimit.Shrink(g.outer, bytes) }
 
 // Leave implements memlimit.Gate.
 func (g *pageGate) Leave(bytes int64) {

@@ -26,8 +26,6 @@ type ReadRequest struct {
 	MaxRecords int // 0: 10,000
 	MaxBytes   int // of keys and values; the first record may be larger. 0: 1 MiB
 	MaxWait    time.Duration
-	// Shrinks lets the front end's gate lower MaxBytes. A consumer that polls at a fixed rate would fall behind.
-	Shrinks bool
 	// Paid, if not nil, lasts from read to read, so that quotas are charged once for a batch that takes several.
 	Paid *ops.Paid
 }

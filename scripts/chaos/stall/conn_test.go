@@ -15,6 +15,7 @@ import (
 type stallPoint struct {
 	ctx          context.Context // ends with the client
 	readsStopped atomic.Bool
+	readable     atomic.Int64 // bytes that the client still reads after readsStopped
 	writable     atomic.Int64 // bytes; it is negative once a write was cut short
 	sockets      *sync.Map    // of all clients of a crowd; the keys are portPairs
 }
@@ -36,11 +37,16 @@ type stallingConn struct {
 }
 
 func (c stallingConn) Read(b []byte) (int, error) {
-	if c.readsStopped.Load() {
+	if !c.readsStopped.Load() {
+		return c.Conn.Read(b)
+	}
+	if c.readable.Load() <= 0 {
 		<-c.ctx.Done()
 		return 0, net.ErrClosed
 	}
-	return c.Conn.Read(b)
+	n, err := c.Conn.Read(b)
+	c.readable.Add(-int64(n))
+	return n, err
 }
 
 func (c stallingConn) Write(b []byte) (int, error) {

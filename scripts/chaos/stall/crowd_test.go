@@ -33,6 +33,8 @@ type crowd struct {
 	destination
 	manner  manner
 	clients int
+	// readBytes is what each reader takes before it stalls.
+	readBytes int
 
 	began   time.Time
 	points  []*stallPoint
@@ -107,6 +109,7 @@ func (c *crowd) start(ctx context.Context, broker int, bodies [][]byte) {
 		point.writable.Store(c.sentBytes())
 		run = func() error { return c.path.send(ctx, a, bodies) }
 	} else {
+		point.readable.Store(int64(c.readBytes))
 		a.asked = func() { point.readsStopped.Store(true) }
 	}
 	go func() {

@@ -68,3 +68,44 @@ func testSlowReaders(t *testing.T, p path) {
 		t.Error("a live client has waited for the slow ones")
 	}
 }
+
+// workerPaths has a path for each protocol that sends a message while its client works on the previous one.
+var workerPaths = []string{
+	"amqp/1.0-queue", "amqp/consume", "grpc/receive", "mqtt/topic", "openwire/queue", "pubsub/streaming-pull",
+	"pulsar/exclusive", "stomp/queue",
+}
+
+// TestBusyWorkers has clients read one large message, and then pause to work on it. The broker has no memory for the
+// next message of each, so some have to wait. They all stay connected.
+func TestBusyWorkers(t *testing.T) {
+	brokerBinary(t)
+	for _, p := range paths {
+		if !slices.Contains(workerPaths, p.listener+"/"+p.name) {
+			continue
+		}
+		t.Run(p.listener+"/"+p.name, func(t *testing.T) {
+			t.Parallel()
+			testBusyWorkers(t, p)
+		})
+	}
+}
+
+func testBusyWorkers(t *testing.T, p path) {
+	const clients, taskTime = 150, 12 * time.Second
+	c := startCluster(t, 1, nil)
+	if p.competing {
+		p.largeCount = 3 * defaultClients
+	}
+	workers := c.newCrowd(p, manner{name: "busy", large: true}, clients)
+	workers.readBytes = workers.size
+	must(t, workers.prepare(t.Context()))
+	must(t, workers.stall(t.Context(), 1))
+	time.Sleep(taskTime)
+	open, pending, err := workers.connections()
+	must(t, err)
+	c.checkNoOverload()
+	t.Logf("%s: %d connections remain, %d with unsent data", workers, open, pending)
+	if open < clients {
+		t.Errorf("only %d of %d workers are still connected", open, clients)
+	}
+}

@@ -5,6 +5,10 @@ import (
 	"time"
 )
 
+// WaitMax is how long a consumer waits at a Gate, if it gets an error after that. It is several times as long as slow
+// clients may keep the memory.
+const WaitMax = 2 * time.Minute
+
 // Gate lets a front end reserve memory just before a queue reads messages for it. A long poll makes several attempts,
 // and holds no memory between them.
 type Gate interface {

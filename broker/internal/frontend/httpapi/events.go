@@ -62,6 +62,7 @@ func (s *stream) step(ctx context.Context, wait time.Duration) error {
 	}
 	ctx, memory := s.server.front.Deliveries.BeginEncoded(ctx, readBytes)
 	defer memory.Close()
+	memory.AllowShrinking()
 	results, err := s.fetch(s.paid.Context(ctx), wait)
 	if err != nil && (s.begun || !anywhere.Transient(err)) {
 		return err

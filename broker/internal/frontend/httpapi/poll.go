@@ -18,6 +18,7 @@ func (q *request) poll() error {
 	defer cancel()
 	ctx, memory := q.server.front.Deliveries.BeginEncoded(ctx, readBytes)
 	defer memory.Close()
+	memory.AllowShrinking()
 	results, err := r.fetch(ctx, wait)
 	if err != nil && q.server.front.Stopping.Err() == nil { // a broker that stops still returns the cursor
 		return err

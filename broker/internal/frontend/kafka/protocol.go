@@ -20,12 +20,13 @@ var Protocol = &server.Protocol{
 		fs.String("advertise-kafka-addr", "", "advertised Kafka address; empty: --advertise-host with the listen port")
 	},
 	Start: func(front *server.Server, h server.Host) error {
-		newServer(front, Options{
+		s := newServer(front, Options{
 			Self: h.ID, LogDir: h.DataDir, TopicName: h.TopicName, SessionLifetime: h.SessionLifetime,
 			MaxMessageBytes: h.MaxMessageBytes, MaxFetchBytes: h.FetchBytes, AppendTimeout: h.AppendTimeout,
 			TopicTraits: h.TopicTraits, RenewsLocks: h.RenewsLocks, IgnoredSettings: h.IgnoredSettings,
 			MaxResponseBytes: front.Plan.Responses, MaxFetchSessionBytes: front.Plan.FetchSessions,
 		})
+		s.responses.UseFreeMemory()
 		return nil
 	},
 }

@@ -76,8 +76,9 @@ func (s *subscription) step(ctx context.Context, wait time.Duration) (err error)
 	}
 	ctx, memory := s.front.Deliveries.BeginEncoded(ctx, s.eventBytes())
 	defer memory.Close()
+	memory.AllowShrinking()
 	stream, got, err := s.read(ctx, &s.iterator, streams.ReadRequest{
-		MaxRecords: readRecordsMax, MaxBytes: s.eventBytes(), MaxWait: wait, Shrinks: true, Paid: &s.paid,
+		MaxRecords: readRecordsMax, MaxBytes: s.eventBytes(), MaxWait: wait, Paid: &s.paid,
 	})
 	if err != nil {
 		return err

@@ -26,6 +26,7 @@ func (c *conn) deliver() error {
 func (c *conn) deliverBatch() (more bool, err error) {
 	ctx, memory := c.server.Deliveries.Begin(c.ctx, 0)
 	defer memory.Close()
+	memory.AllowShrinking()
 	memory.ChargeTo(c.Principal())
 	if c.largeBatches {
 		reserved := memory.TryEnter()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/stored"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
@@ -207,7 +208,7 @@ func (k *consumer) reserve(memory *server.Delivery, d *pulsar.Delivery) error {
 	if largest <= pulsar.SmallDelivery {
 		return nil
 	}
-	reserved := memory.Enter(k.ctx, server.StallTimeout)
+	reserved := memory.Enter(k.ctx, memlimit.WaitMax)
 	if !reserved {
 		return server.ErrNoMemory
 	}

@@ -2,7 +2,6 @@ package sessions
 
 import (
 	"context"
-	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
@@ -12,9 +11,6 @@ import (
 // Every message that waits for a client counts in the budget of the subscribers' queues. A message that does not fit is
 // deferred: the session keeps only its place. It loads the message again when the client's window is open and the front
 // end has the memory to send it. The retained messages that a resumed session sends again are deferred from the start.
-
-// memoryWait is how long a large message waits for the front end's memory.
-const memoryWait = 30 * time.Second
 
 // needsReservation reports whether Next has to enter the context's gate before it returns more than mqtt.SmallBatch.
 func needsReservation(ctx context.Context) bool {

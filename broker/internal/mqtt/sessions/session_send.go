@@ -160,7 +160,7 @@ func (x *session) Next(ctx context.Context) ([]mqtt.Delivery, error) {
 			}
 		}
 		if len(r.out) == 0 && r.lacksMemory {
-			reserved := memlimit.GateOf(ctx).Enter(ctx, memoryWait)
+			reserved := memlimit.GateOf(ctx).Enter(ctx, memlimit.WaitMax)
 			if !reserved {
 				return nil, mqtt.ErrNoMemory
 			}

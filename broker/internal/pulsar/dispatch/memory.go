@@ -23,8 +23,6 @@ const (
 	// it may be waiting for the object store.
 	readsMax = 8
 	slowRead = time.Second
-	// memoryWait is how long a consumer waits at the gate.
-	memoryWait = 30 * time.Second
 )
 
 var errNoMemory = api.Errorf(api.CodeThrottled, "the broker is temporarily short of memory for large messages")
@@ -108,7 +106,7 @@ func (c *consumer) followReservation(ctx context.Context) error {
 	case unreserved:
 		gate.Leave(0)
 	case reserving:
-		entered := gate.Enter(ctx, memoryWait)
+		entered := gate.Enter(ctx, memlimit.WaitMax)
 		if !entered {
 			return errNoMemory
 		}

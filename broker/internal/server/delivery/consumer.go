@@ -44,7 +44,7 @@ func (c Consumer[R]) Pull(ctx context.Context) (response R, err error) {
 		if err != nil {
 			return response, err
 		}
-		if response, _, retry, err := c.receive(ctx, req); !retry || err != nil {
+		if response, _, retry, err := c.receive(ctx, req, false); !retry || err != nil {
 			return response, err
 		}
 	}
@@ -66,7 +66,7 @@ func (c Consumer[R]) Push(ctx context.Context, credit Credit, send func(R) error
 		if !server.Pause(ctx, c.Broker.Throttled(api.UsesFetch)) {
 			break
 		}
-		response, messages, _, err := c.receive(ctx, req)
+		response, messages, _, err := c.receive(ctx, req, true)
 		if err != nil {
 			return err
 		}
@@ -86,12 +86,15 @@ func (c Consumer[R]) Push(ctx context.Context, credit Credit, send func(R) error
 // receive returns a response whose memory is reserved. If the response does not fit, its messages go back to the queue,
 // where other consumers can get them. receive then waits for memory and asks for a retry.
 func (c Consumer[R]) receive(
-	ctx context.Context, req api.ReceiveRequest,
+	ctx context.Context, req api.ReceiveRequest, streaming bool,
 ) (response R, messages []api.Delivery, retry bool, err error) {
 	var reading *server.Delivery
 	if m, ok := c.Memory.(Limited); ok {
 		ctx, reading = m.Deliveries().Begin(ctx, req.MaxBytes)
 		defer reading.Close()
+		if streaming {
+			reading.AllowShrinking()
+		}
 		if b, ok := c.Broker.(interface{ Caller() *api.Caller }); ok {
 			reading.ChargeTo(b.Caller().Principal)
 		}

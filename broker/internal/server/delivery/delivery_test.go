@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -210,5 +212,39 @@ func TestIndexForgets(t *testing.T) {
 	w.Close()
 	if len(h.windows) > 0 {
 		t.Errorf("%d are remembered after the stream", len(h.windows))
+	}
+}
+
+// crowded is a queue on a limited server. It notes how many bytes the last receive could read.
+type crowded struct {
+	endless
+	deliveries *server.Deliveries
+	allowed    int
+}
+
+func (q *crowded) Deliveries() *server.Deliveries { return q.deliveries }
+
+func (q *crowded) ReceiveMessages(ctx context.Context, req api.ReceiveRequest) ([]api.Delivery, error) {
+	gate := memlimit.GateOf(ctx)
+	gate.Enter(ctx, 0)
+	q.allowed = memlimit.Shrink(gate, receiveBytes)
+	return q.endless.ReceiveMessages(ctx, req)
+}
+
+func TestOnlyStreamsShrinkBesideManyReceives(t *testing.T) {
+	q := &crowded{deliveries: server.NewServer(server.Config{Plan: memlimit.For(1 << 30)}).Deliveries}
+	for range 50 {
+		ctx, other := q.deliveries.Begin(t.Context(), 0)
+		other.Enter(ctx, 0)
+	}
+	c := q.consumer()
+	c.Broker, c.Memory = q, q
+	if _, err := c.Pull(t.Context()); err != nil || q.allowed != receiveBytes {
+		t.Errorf("a pull has read %d bytes: %v", q.allowed, err)
+	}
+	credit := NewGrants()
+	credit.Grant(1)
+	if err := c.Push(t.Context(), credit, func(int) error { return io.EOF }); err != io.EOF || q.allowed >= receiveBytes {
+		t.Errorf("a stream has read %d bytes: %v", q.allowed, err)
 	}
 }

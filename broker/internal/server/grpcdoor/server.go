@@ -68,6 +68,7 @@ func Handle(front *server.Server, cfg Config, opts ...grpc.ServerOption) *Server
 	}
 	s.Unsent = newUnsent(front.NewPool("responses", cmp.Or(cfg.MaxUnsentBytes, 512<<20)),
 		cmp.Or(cfg.StallTimeout, server.StallTimeout))
+	s.Unsent.budget.UseFreeMemory()
 	s.Unsent.watch(front.Conns)
 	s.Unsent.deliveries = front.Deliveries
 	front.Deliveries.Feed(s.Unsent.budget)

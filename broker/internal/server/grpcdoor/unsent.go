@@ -213,7 +213,7 @@ func (h *Holding) ready(bytes int64) {
 	_, counted := h.u.held[h]
 	if conn := h.u.conn(h.remote); counted && conn != nil {
 		h.resize(bytes)
-		h.stopEviction = new(h.share.Evict(conn, h.u.stallAfter))
+		h.stopEviction = new(h.share.EvictReader(conn, h.u.stallAfter, 0))
 	}
 }
 
