@@ -50,12 +50,16 @@ func (d destination) newActor(ctx context.Context, broker int) (*actor, *stallPo
 		addr: d.cluster.addressesOf(broker), leader: d.cluster.addressesOf(0), asked: func() {}, got: func([]byte) {}}
 	a.dial = func(addr string) (net.Conn, error) {
 		var dialer net.Dialer
-		if a.stalls {
+		readsFirst := point.readable.Load() > 0
+		if a.stalls && !readsFirst {
 			dialer.Control = smallWindow
 		}
 		nc, err := dialer.DialContext(ctx, "tcp", addr)
 		if err != nil {
 			return nil, err
+		}
+		if readsFirst { // a fixed size keeps the kernel from taking the next message too
+			_ = nc.(*net.TCPConn).SetReadBuffer(128 << 10)
 		}
 		return point.wrap(nc), nil
 	}

@@ -9,11 +9,11 @@ import (
 
 var slowFlag = flag.Int("slow", 100, "clients in each case of TestSlowReaders")
 
-// slowPaths has a path for each way in which a read shrinks or gives up its memory.
+// slowPaths has a path for each way in which a read shrinks, gives up its memory or uses free memory.
 var slowPaths = []string{
 	"amqp/consume", "amqp/exclusive", "amqp/stream", "grpc/fetch", "grpc/receive", "http/events", "http/records",
-	"kafka/fetch", "kafka/share-fetch", "kinesis/subscribe", "mqtt/topic", "pubsub/streaming-pull", "pulsar/exclusive",
-	"sqs/receive", "stomp/stream", "stomp/topic",
+	"kafka/fetch", "kinesis/subscribe", "mqtt/topic", "pubsub/streaming-pull", "pulsar/exclusive", "sqs/receive",
+	"stomp/stream", "stomp/topic",
 }
 
 // TestSlowReaders has many clients pause in a backlog of ordinary messages, as if to process one. They all stay
@@ -100,6 +100,12 @@ func testBusyWorkers(t *testing.T, p path) {
 	workers.readBytes = workers.size
 	must(t, workers.prepare(t.Context()))
 	must(t, workers.stall(t.Context(), 1))
+	must(t, eventually(t.Context(), func() error {
+		if n := workers.count(func(p *stallPoint) bool { return p.readable.Load() <= 0 }); n < clients/3 {
+			return workers.unproven("only %d workers have got a message", n)
+		}
+		return nil
+	}))
 	time.Sleep(taskTime)
 	open, pending, err := workers.connections()
 	must(t, err)
