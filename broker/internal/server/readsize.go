@@ -1,5 +1,7 @@
 package server
 
+import "github.com/flotilla-log/flotilla/broker/internal/base/buggify"
+
 // A response that cannot be read again stays in memory until its client has taken it. Reads therefore shrink as their
 // pool fills, so that it has room for many slow clients, and nobody has to wait for them.
 const (
@@ -12,6 +14,8 @@ const (
 	// readingShare is the part of Deliveries that slow clients must leave to reads in progress.
 	readingShare = 8
 )
+
+var shrinkRead = buggify.New("shrink-read", 4)
 
 // ReadSize returns how many of the wanted bytes to read for a response that the Budget will count.
 func (b *Budget) ReadSize(wanted int64) int64 {
@@ -26,6 +30,9 @@ func (b *Budget) Free() int64 {
 
 // readSize takes the bytes of the responses in this share, and in the whole Budget.
 func (b *Budget) readSize(wanted, own, all int64) int64 {
+	if shrinkRead.Fires() {
+		return min(wanted, readBytesMin)
+	}
 	if all == 0 {
 		return wanted
 	}

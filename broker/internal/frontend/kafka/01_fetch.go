@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/buggify"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
@@ -93,6 +94,8 @@ func (s *service) fetchInto(ctx context.Context, r *request, req *kmsg.FetchRequ
 // fetchBytesMin is what a fetch may read although slow consumers fill the memory for responses.
 const fetchBytesMin = 1 << 20
 
+var waitForResponses = buggify.New("kafka-wait-for-responses", 8)
+
 // fetchHeld fetches records and reserves memory for them in Server.responses. If there is no room, it drops the
 // records, waits for room and fetches again. The more fetches wait, the less each gets. After StallTimeout it gives up
 // and returns no records: the client will ask again.
@@ -111,6 +114,9 @@ func (s *service) fetchHeld(
 	acquire := h.from.TryAcquire
 	if server.ReachesEnd(results, asked.Isolation) {
 		acquire = h.from.TryAcquireAhead
+	}
+	if waitForResponses.Fires() {
+		acquire = func(int64) bool { return false }
 	}
 	taken := acquire(n)
 	if taken {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/buggify"
 	"github.com/flotilla-log/flotilla/broker/internal/offsetstopic"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
@@ -37,6 +38,7 @@ const (
 var (
 	errLogChanged = errors.New("the records are no longer in the log")
 	spanSeed      = maphash.MakeSeed()
+	dropResponse  = buggify.New("kafka-drop-response", 2)
 )
 
 // span is a part of a response: consecutive batches of one partition, or bytes that are not in the log.
@@ -62,15 +64,22 @@ type fetchSender struct {
 
 // sendFetch writes an encoded response whose records can be read again. It clears pieces.
 func (c *conn) sendFetch(s *service, reply *fetchReply, pieces [][]byte) error {
-	sent, done, err := server.WriteWithin(c.nc, pieces, keepTime)
-	if done || err != nil {
-		return err
+	sent, dropsAtOnce := 0, dropResponse.Fires()
+	if !dropsAtOnce {
+		n, done, err := server.WriteWithin(c.nc, pieces, keepTime)
+		if done || err != nil {
+			return err
+		}
+		sent = n
 	}
 	f := &fetchSender{conn: c, service: s, share: reply.held.from, spans: spansOf(reply, pieces)}
 	clear(pieces)
 	f.advance(sent)
 	defer f.close()
 	f.keep(keepTime, reply.release)
+	if dropsAtOnce {
+		f.drop()
+	}
 	return f.run()
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/buggify"
 	"github.com/flotilla-log/flotilla/broker/internal/offsetstopic"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -195,6 +196,7 @@ func TestAFetchBesideSlowConsumersIsSmaller(t *testing.T) {
 }
 
 func TestAConsumerAtTheEndPassesAFullPool(t *testing.T) {
+	t.Cleanup(buggify.Suspend())
 	s, addr := serve(t, newFake(), Options{})
 	s.responses.Overdraw(s.opts.MaxResponseBytes)
 	w := dial(t, addr)

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/peer"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/buggify"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/server/preauth"
 )
@@ -36,6 +37,8 @@ type Unsent struct {
 
 // turnTime is how long room stays reserved for a call that has waited for it. The call may find nothing to send.
 const turnTime = time.Second
+
+var waitForUnsent = buggify.New("grpc-wait-for-responses", 8)
 
 // callKey identifies a call. A REST call has only its connection.
 type callKey struct {
@@ -165,6 +168,9 @@ func (u *Unsent) TakeAhead(ctx context.Context, bytes int64) *Holding {
 func (u *Unsent) take(ctx context.Context, bytes int64, acquire func(*server.Budget, int64) bool) *Holding {
 	h := u.useTurn(ctx, bytes)
 	if h == nil {
+		if waitForUnsent.Fires() {
+			return nil
+		}
 		share := ShareOf(ctx, u.budget)
 		taken := acquire(share, share.Clamp(bytes))
 		if !taken {
