@@ -62,7 +62,7 @@ func (b *Budget) UseFreeMemory() { b.shares.usesFree = true }
 // Watch makes the Budget log when it refuses or evicts a client, and returns its gauge. It is called before any use.
 func (b *Budget) Watch(name string, logger hclog.Logger) func() pool.Usage {
 	b.shares.warning = pool.NewWarning(logger, name)
-	return func() pool.Usage { return pool.Usage{Name: name, Used: b.used.Load(), Limit: max(b.size, b.limit())} }
+	return func() pool.Usage { return pool.Usage{Name: name, Used: b.used.Load(), Limit: b.size} }
 }
 
 func (b *Budget) warn() { b.shares.warning.Log("user", b.user) }

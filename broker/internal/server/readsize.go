@@ -38,7 +38,8 @@ func (b *Budget) readSize(wanted, own, all int64) int64 {
 	}
 	limit := b.shares.whole.limit()
 	free := limit - all
-	full := min(max(limit/fullShare, fullBytesMin)-own, free/fullReads)
+	// Full reads do not count on the memory beyond the size, which the broker may need again.
+	full := min(max(min(limit, b.shares.whole.size)/fullShare, fullBytesMin)-own, free/fullReads)
 	return min(wanted, max(full, free/smallReads, readBytesMin))
 }
 

@@ -104,3 +104,13 @@ func TestReadsShrinkAsTheNextPoolFills(t *testing.T) {
 		responses.Overdraw(8 << 20)
 	}
 }
+
+func TestFreeMemoryDoesNotDelayShrinking(t *testing.T) {
+	s := shortServer()
+	s.Plan.Total.SetUncounted(0, 0)
+	b := s.Deliveries.budget
+	b.Overdraw(b.size / fullShare)
+	if got := b.ReadSize(receiveBytes); got == receiveBytes {
+		t.Errorf("a read has its full size beside %d unread bytes", b.used.Load())
+	}
+}
