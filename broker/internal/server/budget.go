@@ -55,8 +55,8 @@ func (b *Budget) DrawOn(total *pool.Total, kind pool.Kind, minimum int64) {
 	b.shares.claim = total.JoinWithMinimum(kind, minimum, b.shares.refresh)
 }
 
-// UseFreeMemory lets a Budget of unread responses exceed its size, up to half of what the other pools leave of the total.
-// Slow clients thus cost nobody anything while the broker has memory. It is called before any use.
+// UseFreeMemory lets a Budget of unread responses exceed its size, up to half of what the other pools leave of the
+// total. Nobody thus waits for slow clients while the broker has memory. It is called before any use.
 func (b *Budget) UseFreeMemory() { b.shares.usesFree = true }
 
 // Watch makes the Budget log when it refuses or evicts a client, and returns its gauge. It is called before any use.

@@ -61,9 +61,9 @@ func (d *Delivery) readSize() int64 {
 	return size
 }
 
-// AllowShrinking is for a stream, or a read at a cursor: its client may stop reading while it works, and loses little by
-// smaller reads. A client that has asked for a number of messages reads them at once, and would need more requests. It
-// is called before Enter, and may be called on nil.
+// AllowShrinking is for a stream, or a read at a cursor: its client may stop reading while it works, and loses little
+// by smaller reads. A client that has asked for a number of messages reads them at once, and would need more requests.
+// It is called before Enter, and may be called on nil.
 func (d *Delivery) AllowShrinking() {
 	if d != nil {
 		d.shrinks = true

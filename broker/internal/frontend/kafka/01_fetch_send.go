@@ -272,8 +272,8 @@ func (f *fetchSender) readAgain(s span, borrowed *lent) (batches [][]byte, err e
 	return batches, nil
 }
 
-// readAnywhere reads the local replica, which may have become a follower. If that has failed or moved to another broker,
-// it reads from the leader.
+// readAnywhere reads the local replica, which may have become a follower. If that has failed or moved to another
+// broker, it reads from the leader.
 func (f *fetchSender) readAnywhere(ctx context.Context, from api.FetchPartition) ([]api.FetchResult, error) {
 	req := api.FetchRequest{Partitions: []api.FetchPartition{from}, MaxBytes: from.MaxBytes, Local: true}
 	results, err := f.service.fetchComplete(ctx, req)
