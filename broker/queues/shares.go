@@ -48,7 +48,9 @@ func (q *Queues) ReceiveShared(ctx context.Context, req api.SharedRequest) (api.
 		if !gate.Enter(ctx, time.Until(until)) {
 			return out, nil
 		}
-		got, next, unwatch := q.takeShared(ctx, req, out.Lock, news)
+		attempt := req
+		attempt.MaxBytes = memlimit.Shrink(gate, req.MaxBytes)
+		got, next, unwatch := q.takeShared(ctx, attempt, out.Lock, news)
 		var bytes int64
 		for _, p := range got {
 			bytes += deliveredBytes(p.Messages)

@@ -12,8 +12,8 @@ var slowFlag = flag.Int("slow", 100, "clients in each case of TestSlowReaders")
 // slowPaths has a path for each way in which a read shrinks, gives up its memory or uses free memory.
 var slowPaths = []string{
 	"amqp/consume", "amqp/exclusive", "amqp/stream", "grpc/fetch", "grpc/receive", "http/events", "http/records",
-	"kafka/fetch", "kinesis/subscribe", "mqtt/topic", "pubsub/streaming-pull", "pulsar/exclusive", "sqs/receive",
-	"stomp/stream", "stomp/topic",
+	"kafka/fetch", "kafka/share-fetch", "kinesis/subscribe", "mqtt/topic", "pubsub/streaming-pull", "pulsar/exclusive",
+	"sqs/receive", "stomp/stream", "stomp/topic",
 }
 
 // TestSlowReaders has many clients pause in a backlog of ordinary messages, as if to process one. They all stay

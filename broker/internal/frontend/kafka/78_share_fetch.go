@@ -216,6 +216,7 @@ func (a *shareAnswer) fetch(ctx context.Context, req *kmsg.ShareFetchRequest, ou
 		asked.Wait = 0 // the client wants to hear of its acknowledgements
 	}
 	ctx, delivery := a.s.front.Deliveries.Begin(ctx, asked.MaxBytes)
+	delivery.AllowShrinking()
 	defer func() {
 		if out.sent == nil {
 			delivery.Close()
