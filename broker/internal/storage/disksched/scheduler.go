@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/buggify"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
 
@@ -19,6 +20,11 @@ const (
 	// pollEvery is how often waiting work is asked whether it has become urgent.
 	pollEvery = 50 * time.Millisecond
 )
+
+// needlessThrottle begins a throttle as if commits had been late at needlessRate.
+var needlessThrottle = buggify.New("disk-throttle", 64)
+
+const needlessRate = 64 << 20
 
 // Meter runs a read, and returns the bytes that were requested from the disk for it.
 type Meter func(read func()) int64
@@ -159,6 +165,9 @@ func (s *Scheduler) enqueue(w raftlog.Work, bytes int64) *waiter {
 		s.read = now
 	}
 	s.depth.note(now)
+	if needlessThrottle.Fires() {
+		s.control.throttle = throttle{diskLimit: needlessRate, began: now}
+	}
 	_, limited := s.control.limit(now)
 	room := s.depth.room(s.control.usual)
 	mayGoOn := room > 0 || w != raftlog.WorkRead || s.idle(now) // only replays have many readers

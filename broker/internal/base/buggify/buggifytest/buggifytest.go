@@ -1,7 +1,7 @@
 // Package buggifytest turns the switches of package buggify on in each program that imports it. A package of tests
 // imports it for that effect, and the build tag "buggify" adds it to the broker.
 //
-// The seed is 1. FLOTILLA_BUGGIFY gives another number, "random", or "off".
+// The seed is 1. BUGGIFY_SEED gives another number, "random", or "off".
 package buggifytest
 
 import (
@@ -13,7 +13,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/base/buggify"
 )
 
-const variable = "FLOTILLA_BUGGIFY"
+// variable lacks the prefix FLOTILLA_, with which the command line would take it for a mistyped setting.
+const variable = "BUGGIFY_SEED"
 
 func init() {
 	switch value := os.Getenv(variable); value {
