@@ -43,7 +43,7 @@ import (
 // even if the client has gone.
 type conn struct {
 	s        *Server
-	number   uint64 // later connections have higher numbers
+	number   uint64 // later connections have higher numbers; endTxn renews it
 	listener string // the name of the listener that the client connected to
 	nc       net.Conn
 	in       *bufio.Reader
