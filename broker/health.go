@@ -17,7 +17,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metrics"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/broker/wake"
-	"github.com/flotilla-log/flotilla/membership"
 	"github.com/flotilla-log/flotilla/partition/transport"
 )
 
@@ -81,7 +80,8 @@ func (b *Broker) probeDisk() {
 func (b *Broker) healthSituation() health.Situation {
 	state, self := b.node.Latest(), b.cfg.ID
 	s := health.Situation{Starting: !b.gate.IsOpen(), Leads: !b.health.handedOver.Load(),
-		Automatic: state.SetsAsideAutomatically(self), Manual: state.IsSetAside(self), Relays: b.health.relay.works.Load()}
+		Automatic: state.SetsAsideAutomatically(self), Manual: state.IsSetAside(self), Relays: b.health.relay.works.Load(),
+		Secured: b.guarded()}
 	if state.Brokers[self] == nil {
 		return s
 	}
@@ -96,10 +96,9 @@ func (b *Broker) healthSituation() health.Situation {
 		if r.ID == self || state.IsLost(r.Member()) {
 			continue
 		}
-		member, known := b.members.Load().Member(int32(r.ID))
 		addr := metadata.ServerAddress(r.ID)
 		s.Peers = append(s.Peers, health.Peer{ID: r.ID, Contact: b.transport.Contact(addr),
-			RoundTrip: b.transport.RoundTrip(addr), Voter: voters[r.ID], Left: known && member.State == membership.Left})
+			RoundTrip: b.transport.RoundTrip(addr), Voter: voters[r.ID], Left: b.hasLeft(r.ID)})
 	}
 	return s
 }

@@ -50,7 +50,7 @@ func (b *Broker) openModules(context.Context) error {
 		SuperUsers: b.cfg.SuperUsers, StateReplicas: b.internalReplicationFactor,
 		Now: b.cfg.Seams.Now, Believed: b.believedNow, Reachable: b.answers, RunWhenReady: b.runWhenReady,
 		AllowsWill: b.allowsWill, RoutesWill: b.routesWill, Guarded: b.guarded, AlterGroup: b.AlterGroup,
-		Authority: b.authority, Presence: b.leaseEvidence(), Reach: b.presence.Reach,
+		Authority: b.authority, Presence: b.leaseEvidence(), Reach: b.holderEvidence,
 		PushPaused: func(s *metadata.State, name, topic string) string { return b.admin.PushPaused(s, name, topic) },
 	}
 	b.modules.Open(b.moduleHost)

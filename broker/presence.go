@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"errors"
 	"net"
 	"slices"
 	"time"
@@ -13,7 +12,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/module/presence"
 	"github.com/flotilla-log/flotilla/broker/internal/peers"
 	"github.com/flotilla-log/flotilla/broker/metadata"
-	"github.com/flotilla-log/flotilla/partition/transport"
+	"github.com/flotilla-log/flotilla/membership"
 )
 
 // A leader asks up to witnessesMax brokers about one that it misses, and waits for witnessTimeout.
@@ -39,27 +38,58 @@ func (b *Broker) leaseEvidence() presence.Func {
 	witnesses := &presence.Witnesses{Own: b.presence.Of, Miss: b.othersMiss,
 		Go: func(ask func(context.Context)) { b.wg.Go(func() { ask(b.ctx) }) }}
 	return func(id api.BrokerID) presence.State {
-		switch r := b.healthView().Of(id); {
-		case r.EndsLeases():
+		report, state := b.healthView().Of(id), witnesses.Of(id)
+		switch {
+		case b.hasLeft(id), state == presence.Absent && b.hasExited(id):
+			return presence.Gone
+		case report.EndsLeases(): // no proof: a broker of an older release relays the report without KeepsLeases
 			return presence.Absent
-		case r.Closed:
-			return min(witnesses.Of(id), presence.Stalled)
+		case report.Closed:
+			return min(state, presence.Stalled)
 		}
-		return witnesses.Of(id)
+		return state
 	}
 }
 
-// othersMiss reports whether another broker has answered, and none hears a broker. It is true without a third broker.
+// holderEvidence is the evidence by which this broker gives up its leases. Contact with a majority is no reason to wait
+// longer if a leader behind a failed link may be ending them.
+func (b *Broker) holderEvidence(id api.BrokerID) presence.State {
+	state := b.presence.Reach(id)
+	if b.healthView().Of(b.cfg.ID).LeftBehind {
+		return presence.Absent
+	}
+	return state
+}
+
+// hasLeft reports whether a broker has announced its shutdown.
+func (b *Broker) hasLeft(id api.BrokerID) bool {
+	members := b.members.Load()
+	if members == nil {
+		return false
+	}
+	member, known := members.Member(int32(id))
+	return known && member.State == membership.Left
+}
+
+// hasExited reports whether a broker's port refuses connections, and the broker has closed its own. A firewall would
+// leave those open.
+func (b *Broker) hasExited(id api.BrokerID) bool {
+	contact := b.transport.Contact(metadata.ServerAddress(id))
+	return contact.Refused && !contact.Silent
+}
+
+// othersMiss reports whether no other broker hears a broker. One of them must confirm that, unless there is none or the
+// broker has exited. A broker that does not know the question confirms nothing.
 func (b *Broker) othersMiss(ctx context.Context, id api.BrokerID) bool {
 	others := peers.Select(b.node.Latest(), func(other api.BrokerID) bool { return other != id && other != b.cfg.ID })
-	confirmed := len(others) == 0
+	confirmed := len(others) == 0 || b.hasExited(id)
 	heard := slices.DeleteFunc(others, func(other api.BrokerID) bool { return !b.hears(other) })
 	asked := heard[:min(len(heard), witnessesMax)]
 	for _, answer := range peers.AskAll(ctx, b.transport, methodHears, asked, witnessTimeout, id) {
 		if answer.Response {
 			return false
 		}
-		confirmed = confirmed || answer.Err == nil || errors.Is(answer.Err, transport.ErrNoHandler)
+		confirmed = confirmed || answer.Err == nil
 	}
 	return confirmed
 }

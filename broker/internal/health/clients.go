@@ -11,8 +11,8 @@ const (
 	// ClientGrace is how long a broker must have been unable to serve, without a break, before it refuses or disconnects
 	// a client. In a shorter fault, clients only wait.
 	ClientGrace = 6 * time.Second
-	// staleMax is how long such a broker keeps the clients that wait for nothing. It gets no changes of their users and
-	// ACLs meanwhile.
+	// staleMax is how long such a broker keeps the clients that wait for nothing, and how long a secured one that is cut
+	// off serves any client. It gets no changes of users and ACLs meanwhile.
 	staleMax = presence.HolderTimeout
 )
 
@@ -30,15 +30,21 @@ type Treatment struct {
 	DropsWaiting bool
 }
 
+// permissionsExpired reports whether the others may have revoked a user too long ago. The broker then serves nobody,
+// even if no other broker could take its place.
+func (u *rule) permissionsExpired(o *observation) bool { return o.secured && u.cutOff > staleMax }
+
 // treatClients fills in what a report says about clients.
 func (u *rule) treatClients(o *observation, r *Report) {
 	u.unable = lasted(u.unable, o.othersServeBetter(r))
 	catchingUp := r.Unavailable && !r.Fault.preventsService()
-	r.Diverts = u.unable > ClientGrace || catchingUp && u.last.Diverts
+	u.expired = u.permissionsExpired(o) || catchingUp && u.expired
+	r.Diverts = u.unable > ClientGrace || u.expired || catchingUp && u.last.Diverts
 	r.DropsWaiting = u.unable > ClientGrace && (r.Fault != CutOff || o.hearsOfMajority())
 	r.Holds = r.StoresNothing() || catchingUp && u.last.Holds
-	r.KeepsLeases = u.unable <= staleMax && !(catchingUp && u.last.EndsLeases())
-	r.Closed = r.Diverts && (r.StoresNothing() || !o.leads)
+	r.KeepsLeases = u.unable <= staleMax && !u.expired && !(catchingUp && u.last.EndsLeases())
+	r.LeftBehind = len(o.failedLinks) > 0 && !o.relays && o.hearsOfMajority()
+	r.Closed = u.expired || r.Diverts && (r.StoresNothing() || !o.leads)
 	r.Refuses = r.Diverts || r.Aside && r.Fault > Recovering && !r.Fault.preventsService()
 	// When the whole network fails, all brokers are cut off, and a load balancer would have none left.
 	r.Unready = r.Aside && (r.Diverts || u.last.Unready || r.Fault != CutOff && r.Fault != Recovering)

@@ -98,6 +98,59 @@ func TestNoClientIsSentAwayIfNoBrokerServesItBetter(t *testing.T) {
 	})
 }
 
+// The brokers 0 to 2 have most votes, so they can revoke a user without the others.
+func TestEvenSplitLimitsStalePermissions(t *testing.T) {
+	for name, c := range map[string]struct{ secured, off bool }{
+		"secured": {true, false}, "secured, without the automation": {true, true}, "unsecured": {false, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newModel(t, 6)
+			m.secured, m.off = c.secured, c.off
+			sick := m.brokers[5]
+			sick.leads, sick.staleMetadata = true, true
+			m.voters = 5
+			for a := range 3 {
+				for b := 3; b < 6; b++ {
+					m.sever(a, b)
+				}
+			}
+			expect := func(when string, closed bool) {
+				t.Helper()
+				if r := sick.own; r.Diverts != closed || r.Closed != closed || r.EndsLeases() != closed {
+					t.Fatalf("%s: %+v", when, r)
+				}
+			}
+			m.pass(staleMax)
+			expect("before the limit", false)
+			m.pass(cutOffAfter + step)
+			expect("after the limit", c.secured)
+			if r := m.brokers[0].own; r.Refuses {
+				t.Fatalf("the half with most votes refuses clients: %+v", r)
+			}
+			m.heal()
+			m.pass(catchUpMax - step)
+			expect("before the metadata is current", c.secured)
+			m.pass(2 * step)
+			expect("afterwards", false)
+		})
+	}
+}
+
+func TestBrokerIsLeftBehindOnlyByAServingMajority(t *testing.T) {
+	for name, c := range map[string]struct{ relays, thirdHangs, want bool }{
+		"no relay": {want: true}, "a relay": {relays: true}, "the third broker hangs": {thirdHangs: true},
+	} {
+		m := newModel(t, 3)
+		m.relays, m.brokers[1].hangs = c.relays, c.thirdHangs
+		m.pass(2 * hungAfter)
+		m.sever(0, 2)
+		m.pass(2 * linkFailsAfter)
+		if r := m.brokers[2].own; r.LeftBehind != c.want {
+			t.Errorf("%s: %+v", name, r)
+		}
+	}
+}
+
 func TestFacesOnlyFailedLink(t *testing.T) {
 	v := View{1: {Broker: 1, FailedLinks: []Link{{Peer: 2}}},
 		2: {Broker: 2, Aside: true, Fault: FailedLink, FailedLinks: []Link{{Peer: 1}}}}

@@ -10,8 +10,8 @@
 //
 // These invariants hold:
 //
-//  1. Safety does not depend on this package. It only causes elections, leadership transfers and disconnections, which
-//     may happen at any time.
+//  1. Stored data does not depend on this package. It only causes elections, leadership transfers and disconnections,
+//     which may happen at any time.
 //  2. No step waits for the disk or for the metadata group, since either may be the sick part. Nothing is stored.
 //  3. A disk is sick only in comparison with a majority of healthy disks, and the same goes for slow links. A link has
 //     failed only while both ends run. So nothing moves in a cluster that is slow as a whole.

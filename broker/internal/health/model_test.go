@@ -14,12 +14,13 @@ import (
 
 // model is a cluster of rules and tables that take their steps together, so each sees the others one step late.
 type model struct {
-	t       *testing.T
-	now     time.Time
-	brokers []*modelBroker // by ID, from 0
-	cut     map[[2]int]bool
-	off     bool // the automation
-	relays  bool
+	t               *testing.T
+	now             time.Time
+	brokers         []*modelBroker // by ID, from 0
+	cut             map[[2]int]bool
+	voters          int  // the brokers with the lowest IDs have a vote
+	off             bool // the automation
+	relays, secured bool
 	// alter changes what a broker sees of a peer. With it, brokers exchange reports only when a Monitor would.
 	alter func(id int, p *Peer)
 }
@@ -39,7 +40,7 @@ type modelBroker struct {
 }
 
 func newModel(t *testing.T, brokers int) *model {
-	m := &model{t: t, now: time.Unix(1e9, 0), cut: map[[2]int]bool{}}
+	m := &model{t: t, now: time.Unix(1e9, 0), cut: map[[2]int]bool{}, voters: brokers}
 	for range brokers {
 		m.brokers = append(m.brokers,
 			&modelBroker{latency: 300 * time.Microsecond, table: table{entries: map[api.BrokerID]entry{}}})
@@ -101,7 +102,7 @@ func (m *model) decide(id int, b *modelBroker) {
 	for other, p := range m.brokers {
 		if up := m.connected(id, other); other != id {
 			roundTrip := time.Duration(oneIf(up)) * (200*time.Microsecond + b.delay + p.delay)
-			peers = append(peers, Peer{ID: api.BrokerID(other), Voter: true, RoundTrip: roundTrip,
+			peers = append(peers, Peer{ID: api.BrokerID(other), Voter: other < m.voters, RoundTrip: roundTrip,
 				Contact: transport.Contact{Outbound: up, Inbound: up, Silent: !up && !p.crashed, Refused: p.crashed}})
 			if m.alter != nil {
 				m.alter(id, &peers[len(peers)-1])
@@ -115,9 +116,10 @@ func (m *model) decide(id int, b *modelBroker) {
 		automatic: !m.off, manual: b.manual, shortOfCPU: func() bool { return b.shortOfCPU },
 		leads: b.leads, synced: b.rule.awaitsMetadata() && !b.staleMetadata}
 	o.relays = m.relays
+	o.secured = m.secured
 	o.overdue = b.shortOfCPU
 	o.disk.StuckRead = b.stuckRead
-	b.contacts = b.contacts.observe(o, peers, len(m.brokers), func(id api.BrokerID) presence.State {
+	b.contacts = b.contacts.observe(o, peers, m.voters, func(id api.BrokerID) presence.State {
 		if m.brokers[id].frozen {
 			return presence.Stalled
 		}

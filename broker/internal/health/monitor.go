@@ -32,6 +32,8 @@ type Situation struct {
 	Automatic, Manual bool
 	// Relays says that the broker has current metadata, and that its calls get around its failed links.
 	Relays bool
+	// Secured says that the broker checks users and ACLs.
+	Secured bool
 }
 
 // Config is what a Monitor needs. All fields are required. Only Probe and Sync may block.
@@ -125,6 +127,7 @@ func (m *Monitor) step(ctx context.Context, overdue bool) {
 		leads: s.Leads, automatic: s.Automatic, manual: s.Manual, shortOfCPU: m.cfg.ShortOfCPU, overdue: overdue}
 	o.disk = m.cfg.Disk.Sample(step)
 	o.relays = s.Relays
+	o.secured = s.Secured
 	o.synced = m.synced.Swap(false)
 	m.contacts = m.contacts.observe(o, s.Peers, s.Voters, m.cfg.Reach)
 	own := m.rule.decide(o)

@@ -104,6 +104,8 @@ type Report struct {
 	Unavailable, Closed bool
 	// KeepsLeases says that it goes on renewing its leases while it is Unavailable.
 	KeepsLeases bool
+	// LeftBehind says that a majority serves without it, and that it cannot call all of them. It is not sent.
+	LeftBehind bool
 	Treatment
 }
 

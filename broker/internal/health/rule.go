@@ -65,7 +65,8 @@ type observation struct {
 	automatic, manual bool // the settings
 	// synced says that the metadata has just been confirmed to be current.
 	synced bool
-	relays bool // see Situation
+	// See Situation for these.
+	relays, secured bool
 }
 
 // rule decides about one broker. It has no clock and does no I/O. The zero value is a healthy broker.
@@ -76,11 +77,12 @@ type rule struct {
 	saturation saturation
 
 	// These are the times for which a condition has held without a break.
-	peersSync, slower, chosen, inService, unable time.Duration
+	peersSync, slower, chosen, inService, unable, cutOff time.Duration
 
 	hold        time.Duration // of the present or the last time aside
 	holdLeft    time.Duration
 	catchUpLeft time.Duration
+	expired     bool // permissionsExpired has held, and the metadata is not current yet
 }
 
 // lasted adds a step to the time for which a condition has held.
@@ -110,7 +112,8 @@ func (u *rule) decide(o *observation) Report {
 
 	r.Fault = u.fault(o)
 	reconnecting := r.Fault == Recovering && u.hold-u.holdLeft < reconnectTime
-	r.Aside = o.allows(r.Fault, r.Fault < Manual && !reconnecting)
+	u.cutOff = lasted(u.cutOff, r.Fault == CutOff)
+	r.Aside = o.allows(r.Fault, r.Fault < Manual && !reconnecting) || u.permissionsExpired(o)
 	u.countHold(&r)
 	u.countCatchUp(o, &r)
 	if r.Fault == Recovering && !r.Aside {

@@ -46,7 +46,7 @@ type Host struct {
 	Now, Believed func() time.Time
 	// Reachable reports whether a broker is alive and its connection has not failed.
 	Reachable func(api.BrokerID) bool
-	// Presence tells a slow broker from one that is dead or cut off. Leaders end leases by it.
+	// Presence tells a slow broker from one that is dead or cut off. Leaders end leases and release names by it.
 	Presence presence.Func
 	// Reach is Presence for the holder of a lease. A broker to which this one cannot connect is absent even if heard.
 	Reach presence.Func

@@ -168,6 +168,8 @@ type Consumer interface {
 type Leader interface {
 	// Done is closed when the period ends.
 	Done() <-chan struct{}
+	// AwaitPredecessor returns when the previous leader has had the time to close its exclusive clients.
+	AwaitPredecessor(ctx context.Context) error
 	// Ledger returns the ledger of the partition's topic.
 	Ledger() Ledger
 	// ProducerState returns what SaveProducerState has replicated last, in any period. It must not be changed.

@@ -13,10 +13,10 @@ import (
 const (
 	// Lease is how long a leader goes on without a quorum that agrees with it: a few rounds of claims.
 	Lease = 2 * time.Second
-	// slowLease takes the place of Lease for followers whose brokers are heard all the time and only do not get round
+	// SlowLease takes the place of Lease for followers whose brokers are heard all the time and only do not get round
 	// to answering. On a machine that is short of processors, giving up all leaderships for that would make more work
 	// and no better leaders.
-	slowLease = 5 * Lease
+	SlowLease = 5 * Lease
 	// lagPause is how long a follower that agrees with its leader may lack entries without getting any. Then raft is
 	// made to send again. The pause doubles, and after lagPauses attempts only raft's own, rare, ones remain.
 	lagPause  = 400 * time.Millisecond
@@ -83,7 +83,7 @@ func (e *Elector) confirmed(term uint64, servers []raft.Server) bool {
 		voters++
 		if s.ID == e.id {
 			fresh++
-		} else if silence, known := e.group.Silence(s.ID, term); !known || silence <= Lease || silence <= slowLease &&
+		} else if silence, known := e.group.Silence(s.ID, term); !known || silence <= Lease || silence <= SlowLease &&
 			e.group.Hears(s.Address) {
 			fresh++
 		}

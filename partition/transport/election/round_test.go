@@ -75,7 +75,7 @@ func TestCommitOfASuccessorIsNotClaimed(t *testing.T) {
 func TestLeaderWithoutQuorumStepsDown(t *testing.T) {
 	run(t, 3, func(t *testing.T, w *world) {
 		old := w.replicas[0]
-		w.set(func() { old.silence = map[raft.ServerID]time.Duration{"r1": time.Hour, "r2": slowLease} })
+		w.set(func() { old.silence = map[raft.ServerID]time.Duration{"r1": time.Hour, "r2": SlowLease} })
 		w.rounds(10 * time.Second)
 		wantLeaders(t, w, "0", "0", "0")
 		w.set(func() { old.silence["r2"], w.gone["0"]["2"] = Lease, true })

@@ -100,6 +100,11 @@ func (p *producer) start(ctx context.Context, r *wire.Producer, t target) error 
 	if leader.Ledger() != t.Ledger { // the topic was recreated meanwhile
 		return errMoved
 	}
+	if p.mode != wire.Shared {
+		if err := leader.AwaitPredecessor(ctx); err != nil {
+			return err
+		}
+	}
 	if err := leader.CheckBacklog(ctx); err != nil {
 		return err
 	}

@@ -4,7 +4,8 @@
 // connections, however late the process runs. So a Detector connects to the peer address of a silent broker, and a
 // Silence chooses a time limit by the result.
 //
-// The evidence affects only when a lease ends. Safety rests on the replicated command that ends it.
+// Both sides of a lease apply one rule. The holder disconnects its clients by Silence.EndsHolding. The cluster gives
+// what those clients owned to others by Silence.Releases, which is the same rule with a margin.
 package presence
 
 import (
@@ -21,13 +22,14 @@ import (
 )
 
 // State is the evidence that a broker is running. A greater value is stronger evidence.
-type State uint8
+type State int8
 
 // The states.
 const (
-	Absent  State = iota // the broker is silent, and is not known to accept connections
-	Stalled              // the broker is silent, but its peer address accepts connections
-	Heard                // the broker has sent something within the last second
+	Gone    State = iota - 1 // the broker has stopped, or has no clients under the lease in question
+	Absent                   // the broker is silent, and is not known to accept connections
+	Stalled                  // the broker is silent, but its peer address accepts connections
+	Heard                    // the broker has sent something within the last second
 )
 
 // Func returns the state of a broker without blocking.

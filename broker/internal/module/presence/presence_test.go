@@ -114,5 +114,16 @@ func TestLimitsFollowTheEvidence(t *testing.T) {
 		if got := until(Silence.EndsHolding); got != test.holding {
 			t.Errorf("%s: the holder gives up after %s, want %s", name, got, test.holding)
 		}
+		if got := until(Silence.Releases); got != test.holding+releaseMargin {
+			t.Errorf("%s: the names are free after %s, and the holder gives up after %s", name, got, test.holding)
+		}
+	}
+}
+
+func TestNamesOfAStoppedBrokerAreFreeAtOnce(t *testing.T) {
+	var s Silence
+	s.Add(time.Second, Gone)
+	if !s.Releases(time.Minute) {
+		t.Error("the names wait for a broker that has no clients")
 	}
 }

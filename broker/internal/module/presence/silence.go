@@ -13,6 +13,9 @@ const (
 	// Heard. No other broker is likely to serve them better, and a new leader does not count the time before its
 	// election against the lease.
 	HolderTimeout = 2 * time.Minute
+	// releaseMargin allows for the holder's last call, which it does not interrupt, and for the different moments at
+	// which the two sides notice a fault.
+	releaseMargin = 3 * time.Second
 )
 
 // Silence measures the time without a renewal of a lease, and the evidence during that time. The caller adds the time
@@ -21,6 +24,7 @@ type Silence struct {
 	total time.Duration
 	// unheard and absent are the times for which the state has been, without a break, less than Heard and Absent.
 	unheard, absent time.Duration
+	gone            bool
 }
 
 // Add adds a step, at whose end the other side has a state.
@@ -31,15 +35,17 @@ func (s *Silence) Add(step time.Duration, state State) {
 	if state == Heard {
 		s.unheard = 0
 	}
-	if state != Absent {
+	if state > Absent {
 		s.absent = 0
 	}
+	s.gone = state == Gone
 }
 
 // Total returns the time since the last renewal.
 func (s Silence) Total() time.Duration { return s.total }
 
-// EndsLease reports whether a leader is to end the lease. absentTimeout is the limit for a broker that is Absent.
+// EndsLease reports whether a leader may end the lease, although its holder may still have clients. What those own
+// exclusively has to wait for Releases. absentTimeout is the limit for a broker that is Absent or Gone.
 func (s Silence) EndsLease(absentTimeout time.Duration) bool {
 	return s.exceeds(absentTimeout, s.absent) || s.exceeds(StalledTimeout, s.unheard) || s.total >= HeardTimeout
 }
@@ -49,6 +55,13 @@ func (s Silence) EndsLease(absentTimeout time.Duration) bool {
 // the connections of a broker that is cut off.
 func (s Silence) EndsHolding(cutOffTimeout time.Duration) bool {
 	return s.exceeds(cutOffTimeout, s.absent) || s.exceeds(HeardTimeout, s.unheard) || s.total >= HolderTimeout
+}
+
+// Releases reports whether the holder has no clients left, or has had the time to disconnect them. cutOffTimeout is
+// the one that the holder passes to EndsHolding.
+func (s Silence) Releases(cutOffTimeout time.Duration) bool {
+	s.total -= releaseMargin
+	return s.gone || s.EndsHolding(cutOffTimeout)
 }
 
 // exceeds applies a limit only if its evidence has held for half of the limit. A single observation may be wrong.

@@ -133,6 +133,7 @@ func (a *attachment) register(r *registration, claim func(mq.Token) bool) {
 	case r.phase == getting:
 		m.phase, h.getters, h.used = getting, append(h.getters, m), time.Now()
 	case r.phase == consuming:
+		m.reattached = true
 		h.enrol(m)
 	case r.phase == cancelling:
 		h.cancelled, h.consumed = append(h.cancelled, m), h.consumed || m.rank > 0

@@ -29,6 +29,8 @@ type Directory interface {
 	// Reserve and Unreserve are those of an owner's mq.Connection.
 	Reserve(owner mq.Owner, bytes int) error
 	Unreserve(owner mq.Owner, bytes int)
+	// Lingers reports whether a broker may still have clients although its lease has ended.
+	Lingers(api.BrokerID) bool
 }
 
 // Config is what a Dispatcher needs. All but MemoryLimit and Total is required.

@@ -40,7 +40,8 @@ type home struct {
 	early       []earlyFrame
 	attachments map[*link]*attachment
 	purgeTicket uint64
-	trends      *trends // nil until somebody asks for statistics
+	trends      *trends        // nil until somebody asks for statistics
+	lingering   []api.BrokerID // see owners.go
 	recovery
 	roster
 	grouping
@@ -233,7 +234,7 @@ func (h *home) sweep(alive func(mq.Owner) bool, inUse map[*link]bool) {
 	h.do(func() {
 		for l, a := range h.attachments {
 			for _, m := range a.members {
-				if !alive(m.info.Owner) {
+				if !alive(m.info.Owner) && !h.keeps(m) {
 					h.evict(m)
 				}
 			}
@@ -243,7 +244,9 @@ func (h *home) sweep(alive func(mq.Owner) bool, inUse map[*link]bool) {
 			inUse[l] = true
 			if !h.d.mayHaveConsumers(l.peer) || time.Since(h.recalled) > peerTimeout {
 				delete(h.awaited, l)
+				h.skipClaims(l.peer)
 			}
 		}
+		h.forgetReleased()
 	})
 }

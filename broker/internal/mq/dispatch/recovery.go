@@ -31,6 +31,8 @@ func (h *home) beginRecovery(inherited []mq.Token) {
 	for id := range h.d.route.Metadata.Latest().Brokers {
 		if h.d.mayHaveConsumers(id) {
 			h.recall(h.d.linkTo(id))
+		} else {
+			h.skipClaims(id)
 		}
 	}
 }

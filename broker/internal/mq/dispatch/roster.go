@@ -18,6 +18,8 @@ type member struct {
 	turn  uint64        // when it last got a message
 	index int           // in roster.ready, or -1
 	dealt []mq.Delivery // not sent yet
+	// reattached says that it was consuming before this attachment.
+	reattached bool
 
 	// Only plans use these, and one at a time.
 	planned     uint64 // the number of the last plan with a seat for it
@@ -75,8 +77,12 @@ func (h *home) admit() {
 
 // awaitsPredecessors reports whether an exclusive consumer has to wait at a part other than 0. Part 0 has admitted it,
 // so the consumers that are still here have ended or are lost. Their messages must be requeued before it gets any.
+// At a part without consumers, it waits for the brokers that may have the previous owner.
 func (h *home) awaitsPredecessors(m *member) bool {
-	return m.info.Exclusive && h.queue.Partition > 0 && h.consumers > 0
+	if h.consumers == 0 {
+		return m.info.Exclusive && len(h.lingering) > 0
+	}
+	return m.info.Exclusive && h.queue.Partition > 0
 }
 
 func (h *home) enrol(m *member) {

@@ -31,7 +31,7 @@ func (h *home) chooseSole() {
 	h.contenders = slices.DeleteFunc(h.contenders, func(m *member) bool { return m.phase != consuming })
 	var oldest *member
 	reserved := len(h.contenders) > 0
-	if reserved && !h.recovering() {
+	if reserved && !h.recovering() && (h.sole != nil || !h.ownerMayLinger((*member).wasSole)) {
 		oldest = slices.MinFunc(h.contenders, func(a, b *member) int { return cmp.Compare(a.rank, b.rank) })
 	}
 	if oldest != h.sole || reserved != h.reserved {

@@ -56,7 +56,7 @@ func (m *Module) Open(h *module.Host) {
 	m.topology = topology.New(h.Route, topology.Config{Homes: homes, MemoryLimit: h.Memory.Limit, Total: h.Memory.Total,
 		CreateRegistry: func(ctx context.Context) error { return h.CreateStateTopic(ctx, mq.RegistryTopic) },
 		Topics:         h.Topics, TopicSettings: durable.TopicSettings(h.MaxMessageBytes),
-		Subscriptions: subscriptions{h.Queues, h}, Reach: h.Reach, MissedTTL: homes.missedTTL})
+		Subscriptions: subscriptions{h.Queues, h}, Presence: h.Presence, Reach: h.Reach, MissedTTL: homes.missedTTL})
 	stores := durable.New(durable.Config{Route: h.Route, Directory: m.topology, DeadLetters: m,
 		Recover: m.topology.RecoverScheduler, Current: m.topology.IsCurrent})
 	m.dispatcher = dispatch.New(dispatch.Config{Route: h.Route, Directory: withoutStreams{m.topology}, DeadLetters: m,

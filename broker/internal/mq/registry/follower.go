@@ -26,8 +26,8 @@ type Config struct {
 	Lost func()
 	// Decoded returns the bytes that the decoded form of an entry takes in the broker's copy. Any goroutine calls it.
 	Decoded func(Entry) int
-	// Reach returns the evidence that a broker is running, and that this one can connect to it.
-	Reach presence.Func
+	// Presence returns the evidence that a broker is running. Reach also needs that this one can connect to it.
+	Presence, Reach presence.Func
 }
 
 // Follower keeps this broker's lease and its copy of the registry. It is idle until the registry exists.
@@ -47,6 +47,8 @@ type Follower struct {
 	creating chan struct{} // full while a caller creates the registry
 	shares   shares
 	diskFull atomic.Bool // the last attempt to follow has failed for lack of space
+
+	reservations reservations
 
 	// Only run changes entries, and it reads them without the lock.
 	entriesMu sync.Mutex
@@ -73,6 +75,7 @@ type view struct {
 func NewFollower(r *route.Router, cfg Config) *Follower {
 	f := &Follower{route: r, cfg: cfg, slots: make(chan uint8, slots), creating: make(chan struct{}, 1),
 		entries: map[Key]*Entry{}, shares: shares{decoded: cfg.Decoded}}
+	f.reservations.byBroker = map[api.BrokerID]*reservation{}
 	f.ctx, f.cancel = context.WithCancel(r.Context)
 	f.view.Store(&view{epochs: map[api.BrokerID]uint64{}})
 	for i := range uint8(slots) {
@@ -85,7 +88,7 @@ func NewFollower(r *route.Router, cfg Config) *Follower {
 func (f *Follower) Start() {
 	handle(f, methodPoll, (*leader).poll)
 	handle(f, methodSnapshot, (*leader).snapshot)
-	handle(f, methodSubmit, (*leader).submit)
+	handle(f, methodSubmit, f.onSubmit)
 	handle(f, methodBarrier, (*leader).barrier)
 	f.wg.Go(f.run)
 }
@@ -194,6 +197,9 @@ func (f *Follower) keepLease(v *view) (stop func()) {
 func (f *Follower) apply(u update, changes []Change, sent time.Time) *view {
 	next := *f.view.Load()
 	next.version, next.epochs = u.version, maps.Clone(next.epochs)
+	for _, c := range changes {
+		f.reserve(c)
+	}
 	next.bytes += f.changeEntries(changes)
 	for _, c := range changes {
 		f.shares.apply(c)

@@ -38,6 +38,7 @@ func TestSlowChangesDoNotEndTheLease(t *testing.T) {
 
 	var slow atomic.Bool
 	release := make(chan struct{})
+	heard := func(api.BrokerID) presence.State { return presence.Heard }
 	f := registry.NewFollower(router, registry.Config{
 		Apply: func([]registry.Change) {
 			if slow.Load() {
@@ -45,7 +46,7 @@ func TestSlowChangesDoNotEndTheLease(t *testing.T) {
 			}
 		},
 		Lost: func() {}, Decoded: func(registry.Entry) int { return 0 },
-		Reach: func(api.BrokerID) presence.State { return presence.Heard },
+		Presence: heard, Reach: heard,
 	})
 	f.StartFollowing()
 	defer f.Close()

@@ -25,7 +25,7 @@ const (
 	confirmedFor = 250 * time.Millisecond
 
 	// A lease expires after goneTimeout without a poll if its broker is dead or cut off. Package presence has the longer
-	// limits for a slow broker. All must exceed staleAfter + confirmedFor.
+	// limits for a slow broker. All must exceed staleAfter + confirmedFor. Exclusive names wait longer (reservations.go).
 	goneTimeout = 3 * time.Second
 	// lateAfter is the time without a poll from which the leader looks for evidence on the broker.
 	lateAfter  = time.Second
@@ -149,13 +149,9 @@ func (l *leader) snapshot(ctx context.Context, _ struct{}) (update, error) {
 	return l.machine.snapshot(), nil
 }
 
-func (l *leader) submit(ctx context.Context, command []byte) (result, error) {
-	parsed, err := parseCommands(joinCommands([][]byte{command}))
-	if err != nil {
-		return result{}, api.Errorf(api.CodeInvalidRequest, "routing registry: %w", err)
-	}
+func (l *leader) submit(ctx context.Context, kind Kind, command []byte) (result, error) {
 	res, err := l.queue.Propose(ctx, command)
-	if err == nil && parsed[0].Kind != Lease {
+	if err == nil && kind != Lease {
 		_, err = l.barrier(ctx, res.version)
 	}
 	return res, err

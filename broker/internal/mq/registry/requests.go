@@ -21,9 +21,10 @@ const (
 	callTimeout = 3 * time.Second
 	// snapshotTimeout limits the transfer of all entries.
 	snapshotTimeout = 15 * time.Second
-	// cutOffTimeout is how long a broker keeps its lease while it is cut off from the registry's leader or quorum.
+	// cutOffTimeout is how long a broker keeps its clients while it is cut off from the registry's leader or quorum. The
+	// other brokers reserve what those clients own for as long.
 	cutOffTimeout = 15 * time.Second
-	// RequestTimeout limits a request with all its retries. It outlasts the lease of a broker that is not heard.
+	// RequestTimeout limits a request with all its retries. It outlasts the reservations of a broker that is cut off.
 	RequestTimeout = 30 * time.Second
 )
 
@@ -156,6 +157,9 @@ func (f *Follower) Submit(ctx context.Context, verb Verb, e Entry) (Outcome, err
 		return 0, err
 	}
 	c := Command{Verb: verb, Entry: e, epoch: f.Epoch()}
+	if f.reservations.forbid(c) {
+		return Conflict, nil
+	}
 	select {
 	case c.slot = <-f.slots:
 		defer func() { f.slots <- c.slot }()

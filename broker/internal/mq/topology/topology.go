@@ -40,8 +40,8 @@ type Config struct {
 	MemoryLimit int64
 	// Total is what the pools draw on. It may be nil.
 	Total *pool.Total
-	// Reach returns the evidence that a broker is running, and that this one can connect to it.
-	Reach presence.Func
+	// Presence returns the evidence that a broker is running. Reach also needs that this one can connect to it.
+	Presence, Reach presence.Func
 }
 
 // Topics creates and deletes the topics of durable queues. Package topics describes the methods.
@@ -118,7 +118,8 @@ func New(r *route.Router, cfg Config) *Topology {
 	t.topicOf = func(name string) *metadata.Topic { return r.Metadata.Latest().Topic(name) }
 	t.ctx, t.cancel = context.WithCancel(r.Context)
 	t.registry = registry.NewFollower(r, registry.Config{
-		Create: cfg.CreateRegistry, Apply: t.apply, Lost: t.leaseLost, Decoded: decodedBytes, Reach: cfg.Reach,
+		Create: cfg.CreateRegistry, Apply: t.apply, Lost: t.leaseLost, Decoded: decodedBytes,
+		Presence: cfg.Presence, Reach: cfg.Reach,
 	})
 	t.putVHost(mq.VHost{Name: mq.DefaultVHost})
 	return t
@@ -144,6 +145,9 @@ func (t *Topology) Alive(o mq.Owner) bool { return t.registry.Alive(o) }
 
 // Leased implements mq.Directory.
 func (t *Topology) Leased(id api.BrokerID) bool { return t.registry.Leased(id) }
+
+// Lingers reports whether a broker may still have clients although its lease has ended.
+func (t *Topology) Lingers(id api.BrokerID) bool { return t.registry.Lingers(id) }
 
 var errConflict = api.Errorf(api.CodeCoordinatorNotAvailable, "the request conflicts with concurrent changes")
 

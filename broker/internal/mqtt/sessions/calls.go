@@ -155,7 +155,7 @@ func askAnew[Req, Resp any](ctx context.Context, s *Service, m calls.Method[Req,
 	return resp, err
 }
 
-// askForLink is ask for the calls whose failure ends a link with all its sessions. It gives up after requestTimeout
+// askForLink is ask for the calls whose failure ends a link with all its sessions. It gives up after cutOffTimeout
 // only if this broker is cut off from the coordinator or its quorum. Otherwise the cluster is slow, and sessions wait.
 // It calls onFull after each fullDiskWait for which the coordinator has no space.
 func askForLink[Req, Resp any](l *link, m calls.Method[Req, Resp], req Req, onFull func()) (Resp, error) {
@@ -169,9 +169,6 @@ func askForLink[Req, Resp any](l *link, m calls.Method[Req, Resp], req Req, onFu
 		ctx, cancel := context.WithTimeout(l.ctx, attemptTimeout)
 		resp, err := ask(ctx, s, m, req)
 		cancel()
-		if err == nil {
-			l.noteAnswer()
-		}
 		if isDiskFull(err) {
 			onFull()
 		} else if !errors.Is(err, mqtt.ErrUnavailable) {
@@ -182,7 +179,7 @@ func askForLink[Req, Resp any](l *link, m calls.Method[Req, Resp], req Req, onFu
 		}
 		evidence := s.Reach.OfPartition(s.Route.Metadata.Latest().Find(statePartition))
 		silence.Add(min(time.Since(began), attemptTimeout), evidence)
-		if silence.EndsHolding(requestTimeout) {
+		if silence.EndsHolding(cutOffTimeout) {
 			return resp, err
 		}
 	}

@@ -2,7 +2,6 @@ package sessions
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -13,31 +12,31 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
 	"github.com/flotilla-log/flotilla/broker/internal/module/presence"
 	"github.com/flotilla-log/flotilla/broker/metadata"
-	"github.com/flotilla-log/flotilla/partition/transport"
 )
 
-// A lease does not name its broker. So while one is silent, the coordinator asks all brokers for theirs. An answer
-// renews the lease that it names. The silent lease may belong to any broker that does not answer, and therefore lasts
-// as long as the strongest evidence on those brokers allows.
+// The end of a lease frees its client IDs, so it waits until the broker has disconnected those clients.
+//
+// A lease does not name its broker. So while one is silent, the coordinator asks all brokers for theirs. A lease that
+// nobody names may belong to any broker that does not answer, and gets the strongest evidence on those brokers.
 
 const (
-	// absentTimeout is how long a lease lasts without a renewal if its broker is dead, cut off or has restarted.
-	absentTimeout = 8 * time.Second
+	// cutOffTimeout is how long a broker keeps its clients while it is cut off from the coordinator or its quorum. The
+	// coordinator keeps their client IDs for as long.
+	cutOffTimeout = 20 * time.Second
+	// goneTimeout is how long the lease of a broker that has stopped outlasts its last renewal. Its client IDs are free
+	// sooner, but its wills wait.
+	goneTimeout   = 8 * time.Second
 	surveyTimeout = time.Second
-	// namedFor is how long a broker names its lease after the coordinator's last answer. A broker that can be called
-	// but cannot call thus loses its lease after presence.HeardTimeout.
-	namedFor = presence.HeardTimeout - absentTimeout
+	// lateTicks is the silence from which the survey runs. Its first result is there after silentTicks.
+	lateTicks = silentTicks - 3
 )
 
-// methodLease asks a broker for the ID of its lease, which is 0 without one. Older releases lack it.
+// methodLease asks a broker for the ID of its lease, which is 0 without one.
 var methodLease = calls.Method[struct{}, uint64]{Number: peercall.MQTTLease, Request: calls.Nothing,
 	Response: calls.Uint[uint64]}
 
 func (s *Service) onLease(context.Context, struct{}) (uint64, error) {
-	if s.Route.SelfUnavailable() {
-		return 0, nil
-	}
-	if l, _ := s.parts(); l != nil && l.ctx.Err() == nil && l.sinceAnswer() < namedFor {
+	if l, _ := s.parts(); l != nil && l.ctx.Err() == nil && !s.Route.SelfUnavailable() {
 		return l.opened.Load(), nil
 	}
 	return 0, nil
@@ -45,43 +44,62 @@ func (s *Service) onLease(context.Context, struct{}) (uint64, error) {
 
 // survey is the coordinator's search for the brokers of silent leases.
 type survey struct {
-	running  atomic.Bool
-	evidence atomic.Uint32 // the strongest presence.State of the brokers that did not answer the last round
+	running atomic.Bool
+	last    atomic.Pointer[surveyResult] // nil while no lease is late
 }
 
-// holderState returns the evidence on the broker of a silent lease, and starts another round of the survey.
-func (c *coordinator) holderState(ctx context.Context) presence.State {
+type surveyResult struct {
+	named []uint64
+	// others is the strongest evidence on the brokers that have not answered.
+	others presence.State
+}
+
+// stateOf returns the evidence on the broker of a silent lease. The result may be nil.
+func (r *surveyResult) stateOf(lease uint64) presence.State {
+	if r == nil || slices.Contains(r.named, lease) {
+		return presence.Heard
+	}
+	return r.others
+}
+
+// continueSurvey returns the result of the last round, and starts another one if a lease is late.
+func (c *coordinator) continueSurvey(ctx context.Context, silent map[uint64]int) *surveyResult {
+	longest := 0
+	for _, ticks := range silent {
+		longest = max(longest, ticks)
+	}
+	if longest <= lateTicks {
+		c.survey.last.Store(nil)
+		return nil
+	}
 	busy := c.survey.running.Swap(true)
 	if !busy {
 		c.term.Go(func() {
 			defer c.survey.running.Store(false)
-			c.survey.evidence.Store(uint32(c.askForLeases(ctx)))
+			c.survey.last.Store(c.askForLeases(ctx))
 		})
 	}
-	return presence.State(c.survey.evidence.Load())
+	return c.survey.last.Load()
 }
 
-func (c *coordinator) askForLeases(ctx context.Context) presence.State {
+func (c *coordinator) askForLeases(ctx context.Context) *surveyResult {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	brokers := c.Route.Metadata.Latest().SortedBrokers()
-	states := make([]presence.State, len(brokers))
+	named, states := make([]uint64, len(brokers)), make([]presence.State, len(brokers))
 	var asking panics.WaitGroup
 	for i, b := range brokers {
-		asking.Go(func() { states[i] = c.askForLease(ctx, b.ID) })
+		asking.Go(func() { named[i], states[i] = c.askForLease(ctx, b.ID) })
 	}
 	asking.Wait()
-	return slices.Max(append(states, presence.Absent))
+	return &surveyResult{named: named, others: slices.Max(append(states, presence.Gone))}
 }
 
-// askForLease returns Absent for a broker that answers, because no other lease can be its own.
-func (c *coordinator) askForLease(ctx context.Context, id api.BrokerID) presence.State {
+// askForLease returns Gone for a broker that answers, because it has no clients under any other lease.
+func (c *coordinator) askForLease(ctx context.Context, id api.BrokerID) (uint64, presence.State) {
 	lease, err := methodLease.Call(ctx, c.Route.Peers, metadata.ServerAddress(id), struct{}{})
-	if err != nil && !errors.Is(err, transport.ErrNoHandler) {
-		return c.Presence(id)
+	if err != nil {
+		return 0, c.Presence(id)
 	}
-	if lease != 0 {
-		c.heard.Store(lease, true)
-	}
-	return presence.Absent
+	return lease, presence.Gone
 }

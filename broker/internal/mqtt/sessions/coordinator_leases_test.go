@@ -1,35 +1,35 @@
 package sessions
 
 import (
+	"slices"
 	"testing"
-	"testing/synctest"
-	"time"
 
-	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/route"
+	"github.com/flotilla-log/flotilla/broker/internal/module/presence"
+	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
 )
 
-func TestUnansweredLinkStopsNamingItsLease(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := &link{ctx: t.Context(), began: time.Now()}
-		l.opened.Store(7)
-		s := &Service{link: l}
-		s.Route = &route.Router{}
-		for range 2 {
-			l.noteAnswer()
-			<-time.After(namedFor - time.Second)
-			if id, err := s.onLease(t.Context(), struct{}{}); id != 7 || err != nil {
-				t.Fatalf("before the limit, the broker names lease %d: %v", id, err)
-			}
-			<-time.After(time.Second)
-			if id, err := s.onLease(t.Context(), struct{}{}); id != 0 || err != nil {
-				t.Fatalf("at the limit, the broker names lease %d: %v", id, err)
-			}
+func TestSurveyEndsOnlyLeasesWithoutClients(t *testing.T) {
+	const named, unnamed = 1, 2
+	for name, c := range map[string]struct {
+		found *surveyResult
+		ended []uint64
+	}{
+		"no result yet":             {nil, nil},
+		"all brokers have answered": {&surveyResult{named: []uint64{named}, others: presence.Gone}, []uint64{unnamed}},
+		"a broker is cut off":       {&surveyResult{named: []uint64{named}, others: presence.Absent}, nil},
+	} {
+		silences := map[uint64]presence.Silence{}
+		for _, lease := range []uint64{named, unnamed} {
+			var s presence.Silence
+			s.Add(cutOffTimeout, c.found.stateOf(lease))
+			silences[lease] = s
 		}
-		l.noteAnswer()
-		s.Route.Unavailable = func(api.BrokerID) bool { return true }
-		if id, err := s.onLease(t.Context(), struct{}{}); id != 0 || err != nil {
-			t.Fatalf("an unavailable broker names lease %d: %v", id, err)
+		var ended []uint64
+		for _, change := range endedLeases(silences) {
+			ended = append(ended, change.(*state.EndLease).Lease)
 		}
-	})
+		if !slices.Equal(ended, c.ended) {
+			t.Errorf("%s: the leases %v end, want %v", name, ended, c.ended)
+		}
+	}
 }

@@ -38,7 +38,7 @@ func (c *coordinator) expire(ctx context.Context) {
 					silent[id] = before[id] + 1
 				}
 			}
-			changes = append(changes, handovers.tick(s, silent)...)
+			changes = append(changes, handovers.tick(s, silent, silences)...)
 			if expiryMs > 0 && n%abandonedTicks == 0 {
 				changes = append(changes, s.Abandoned(nowMs-expiryMs)...)
 			}
@@ -60,11 +60,11 @@ func (c *coordinator) expire(ctx context.Context) {
 func (c *coordinator) extendSilences(
 	ctx context.Context, before map[uint64]presence.Silence, silent map[uint64]int,
 ) map[uint64]presence.Silence {
-	after := map[uint64]presence.Silence{}
+	after, found := map[uint64]presence.Silence{}, c.continueSurvey(ctx, silent)
 	for id, ticks := range silent {
 		holder, silence := presence.Heard, before[id]
-		if ticks > silentTicks {
-			holder = c.holderState(ctx)
+		if ticks >= silentTicks {
+			holder = found.stateOf(id)
 		}
 		silence.Add(tick, holder)
 		after[id] = silence
@@ -74,7 +74,7 @@ func (c *coordinator) extendSilences(
 
 func endedLeases(silences map[uint64]presence.Silence) (changes []state.Change) {
 	for _, id := range slices.Sorted(maps.Keys(silences)) {
-		if silences[id].EndsLease(absentTimeout) {
+		if s := silences[id]; s.Total() >= goneTimeout && s.Releases(cutOffTimeout) {
 			changes = append(changes, &state.EndLease{Lease: id})
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
@@ -37,9 +36,7 @@ type link struct {
 	staged  atomic.Int64  // bytes of publications that have a ticket
 	tickets sync.Map      // a func(error) for each publication that waits for its Stored event
 
-	began    time.Time
-	answered atomic.Int64 // the time from began to the coordinator's last answer
-	diskFull atomic.Bool  // the batch in flight waits for disk space
+	diskFull atomic.Bool // the batch in flight waits for disk space
 
 	mu       sync.Mutex
 	queue    []request
@@ -72,7 +69,7 @@ func (s *Service) currentLink() *link {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.link == nil || s.link.ctx.Err() != nil {
-		l := &link{service: s, began: time.Now(), work: make(chan struct{}, 1), sessions: map[uint64]*session{}}
+		l := &link{service: s, work: make(chan struct{}, 1), sessions: map[uint64]*session{}}
 		l.ctx, l.cancel = context.WithCancel(s.ctx)
 		s.link = l
 		s.spawn(l.run)
@@ -140,18 +137,11 @@ func (l *link) open() error {
 		return state.Encode(&state.Batch{Lease: l.id, Sequence: 1})
 	})
 	if err == nil {
-		l.noteAnswer()
 		l.opened.Store(l.id)
 	} else if isDiskFull(err) {
 		l.failWaiting(nil)
 	}
 	return err
-}
-
-func (l *link) noteAnswer() { l.answered.Store(int64(time.Since(l.began))) }
-
-func (l *link) sinceAnswer() time.Duration {
-	return time.Since(l.began) - time.Duration(l.answered.Load())
 }
 
 // weight estimates the bytes of a change and its result.

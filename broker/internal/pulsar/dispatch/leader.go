@@ -35,6 +35,7 @@ type leader struct {
 	log     *partition.Replica
 	machine *cursor.Machine
 	account *queue.Account
+	elected time.Time
 
 	changed, awaited chan struct{} // wake the writer
 
@@ -64,7 +65,7 @@ func newLeader(
 	s *Service, t *service.Term, tp api.TopicPartition, ledger pulsar.Ledger, log *partition.Replica, c *companion,
 ) *leader {
 	l := &leader{service: s, term: t, tp: tp, ledger: ledger, log: log, machine: c.Machine, account: c.account,
-		subscriptions: map[key]*subscription{}, changed: make(chan struct{}, 1),
+		elected: c.elected, subscriptions: map[key]*subscription{}, changed: make(chan struct{}, 1),
 		awaited: make(chan struct{}, 1), control: make(chan struct{}, 1)}
 	l.policy.lock, l.policy.loadedAt = make(chan struct{}, 1), log.Offsets().Stable
 	l.doubts.charge, l.doubts.arose = l.chargeDoubts, make(chan struct{}, 1)

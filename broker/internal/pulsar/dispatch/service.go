@@ -6,9 +6,11 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
+	"github.com/flotilla-log/flotilla/broker/internal/module/presence"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/coordination"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/cursor"
@@ -23,8 +25,9 @@ import (
 
 // Service implements pulsar.Operations for one broker.
 type Service struct {
-	// Transactions must be set before the first request.
+	// Transactions and Presence must be set before the first request.
 	*coordination.Transactions
+	Presence presence.Func
 
 	route *route.Router
 	// budget bounds the bytes in all outboxes, and separately those of all tracked entries.
@@ -87,6 +90,7 @@ type companion struct {
 
 	mu      sync.Mutex
 	leading bool
+	elected time.Time
 	terms   *service.Leadership[leader]
 }
 
@@ -117,6 +121,7 @@ func (c *companion) setLeading(leading bool) *service.Leadership[leader] {
 	c.leading = leading
 	if leading {
 		c.terms = nil
+		c.elected = time.Now()
 	}
 	return c.terms
 }
@@ -231,6 +236,11 @@ func (s *Service) SubscribePulsar(ctx context.Context, req pulsar.SubscribeReque
 	l, err := s.leader(ctx, req.TopicPartition)
 	if err != nil {
 		return nil, err
+	}
+	if req.Durable && (req.Type == pulsar.Exclusive || req.Type == pulsar.Failover) {
+		if err := l.AwaitPredecessor(ctx); err != nil {
+			return nil, err
+		}
 	}
 	if req.Durable {
 		req.Start = l.startOf(req.Start)

@@ -43,6 +43,7 @@ func New(delayedMax int) *Module { return &Module{delayedMax: delayedMax} }
 func (m *Module) Open(h *module.Host) {
 	m.route, m.runWhenReady = h.Route, h.RunWhenReady
 	m.service = dispatch.New(h.Route, h.Memory.Limit, m.delayedMax, dispatch.Clocks{Now: h.Now, Believed: h.Believed})
+	m.service.Presence = h.Presence
 	m.service.DrawOn(h.Memory.Total)
 	m.service.Transactions = coordination.New(h.Route, h.Coordinators, h.Transactions)
 	h.Transactions.ResolveCursorsWith(m.service.ResolveAcknowledgements)
