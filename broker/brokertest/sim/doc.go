@@ -12,6 +12,7 @@
 //	operatorplan.go, operator.go  schedules of an operator's steps, and how each is taken
 //	sick*.go, linkgraph.go        lasting faults of disks and links, and what the cluster has to do about them
 //	progress*.go                  clients that measure their waits during such a fault
+//	owners*.go                    clients that compete for what is exclusive during such a fault
 //	pair*.go                      the same fault with and without setting brokers aside, and the comparison
 //	majority.go                   power failures while commits are ahead of a leader's disk
 //	scenarios.go                  schedules with a name

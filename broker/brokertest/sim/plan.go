@@ -36,6 +36,10 @@ type Plan struct {
 	FewProbers bool
 	// ClientIDs adds STOMP probers that reconnect under their client IDs.
 	ClientIDs bool
+	// Owners adds clients that compete for what is exclusive. See owners.go. OwnedWithin, unless it is 0, is the time
+	// from the beginning of the fault in which all of it must have a new owner.
+	Owners      bool
+	OwnedWithin time.Duration
 	// Absent are the clients that do nothing in this run. Fewer clients cost less. They also uncover bugs that the work
 	// of the absent ones would hide.
 	Absent Work

@@ -4,9 +4,7 @@ import (
 	"bufio"
 	"context"
 	"fmt"
-	"io"
 	"net"
-	"strings"
 )
 
 const stompPort = 61613
@@ -15,16 +13,7 @@ const stompPort = 61613
 // transaction, because a broker does not read from a connection while it commits.
 func (s site) openSTOMP(_ context.Context, socket net.Conn) (roundTrip, error) {
 	in := bufio.NewReader(socket)
-	request := func(frames, answer string) error {
-		if _, err := io.WriteString(socket, frames); err != nil {
-			return err
-		}
-		got, err := in.ReadString(0)
-		if err == nil && !strings.HasPrefix(strings.TrimSpace(got), answer) {
-			return fmt.Errorf("got %q instead of %s", got, answer)
-		}
-		return err
-	}
+	request := func(frames, answer string) error { return askSTOMP(socket, in, frames, answer) }
 	commit := func(_ context.Context, body []byte) error {
 		frames := "BEGIN\ntransaction:t\n\n\x00"
 		for i := range s.brokers {

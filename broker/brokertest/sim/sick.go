@@ -92,7 +92,8 @@ func (r *run) sicken(rng *rand.Rand) error {
 		}
 	}
 	for i, s := range r.plan.Steps {
-		e := &episode{r: r, step: s, name: fmt.Sprint("step", i), probers: newProbers(r.plan.Pace)}
+		e := &episode{r: r, step: s, name: fmt.Sprint("step", i), probers: newProbers(r.plan.Pace),
+			contests: r.newContests()}
 		if i == 0 && r.plan.Pair != nil {
 			e.observer = r.newObserver()
 		}
@@ -112,10 +113,11 @@ func (r *run) sicken(rng *rand.Rand) error {
 // episode is one step of a plan with Sick.
 type episode struct {
 	sickness
-	r       *run
-	step    Step
-	name    string
-	probers *probers
+	r        *run
+	step     Step
+	name     string
+	probers  *probers
+	contests *contests
 	// observer is nil unless the episode is compared in a pair.
 	observer *observer
 
@@ -130,6 +132,7 @@ func (e *episode) stop() {
 		e.end()
 	}
 	e.probers.stop()
+	e.contests.stop()
 	if e.observer != nil {
 		e.observer.stop()
 	}
@@ -185,6 +188,9 @@ func (e *episode) run(rng *rand.Rand) (err error) {
 	if err := e.prepare(roles); err != nil {
 		return err
 	}
+	if err := e.contests.own(e.name, e.sick); err != nil {
+		return fmt.Errorf("before the fault: %w", err)
+	}
 	e.probers.beginRound()
 	time.Sleep(time.Duration(rng.Int64N(int64(12 * milli))))
 	e.began = time.Now()
@@ -197,6 +203,7 @@ func (e *episode) run(rng *rand.Rand) (err error) {
 	r.logf("broker %d is the controller; the brokers' logs have the time %s", roles[0].ID, e.began.Format("04:05.000"))
 	r.record(e.step, e.victim, func() {
 		e.begin()
+		e.contests.compete()
 		err = e.endure()
 	})
 	if e.limit > 0 {
@@ -244,6 +251,11 @@ func (e *episode) warmUp() error {
 
 // endure checks the cluster while the fault lasts.
 func (e *episode) endure() error {
+	if within := e.r.plan.OwnedWithin; within > 0 {
+		if err := e.await(within-watchEvery, e.contests.allTaken); err != nil {
+			return err
+		}
+	}
 	if e.limit == 0 {
 		err := e.watchUntil(e.step.For - watchEvery)
 		time.Sleep(e.step.For - time.Since(e.began))

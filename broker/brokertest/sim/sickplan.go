@@ -8,14 +8,14 @@ import (
 // sickScenarios have each lasting fault of a disk, and each shape of failed links among three brokers that leaves a
 // majority. Some strike the controller (a) and some another broker.
 var sickScenarios = []Plan{
-	withClientIDs(sickPlan("hanging-disk", Step{Fault: "hanging-disk", What: "a"})),
+	withOwners(withClientIDs(sickPlan("hanging-disk", Step{Fault: "hanging-disk", What: "a"}))),
 	sickPlan("one-slow-disk", Step{Fault: "one-slow-disk", What: "b", Amount: 100}),
 	sickPlan("all-slow-disks", Step{Fault: "all-slow-disks", Amount: 100, For: slowDiskLimit}),
 	sickPlan("sync-errors", Step{Fault: "sync-errors", What: "a"}),
 	sickPlan("slow-links", Step{Fault: "slow-links", What: "a", Amount: 50}),
-	sickPlan("link-to-controller", Step{Fault: "cut-links", What: "a>b b>a"}),
+	withOwners(sickPlan("link-to-controller", Step{Fault: "cut-links", What: "a>b b>a"})),
 	sickPlan("one-way-link", Step{Fault: "blocked-links", What: "b>c"}),
-	sickPlan("cannot-send", Step{Fault: "cut-links", What: "a>b a>c"}),
+	withOwners(sickPlan("cannot-send", Step{Fault: "cut-links", What: "a>b a>c"})),
 	sickPlan("cannot-receive", Step{Fault: "cut-links", What: "a>b c>b"}),
 	sickPlan("two-one-way-links", Step{Fault: "cut-links", What: "a>b c>a"}),
 	sickPlan("receives-from-one", Step{Fault: "cut-links", What: "a>b b>a b>c"}),
@@ -23,6 +23,16 @@ var sickScenarios = []Plan{
 	sickPlan("cut-off", Step{Fault: "cut-links", What: "a>b b>a b>c c>b"}),
 	sickPlan("disk-pause", Step{Fault: "disk-pause", What: "a"}),
 	sickPlan("network-pause", Step{Fault: "network-pause", What: "a>b b>a a>c c>a b>c c>b"}),
+	ownersPlan("owners-cut-off", 25*second, Step{Fault: "links-pause", What: linksOf(3, 1)}),
+	ownersPlan("owners-crash", 6*second, Step{Fault: "crash", What: "b"}),
+}
+
+// ownersPlan makes a plan in which everything exclusive must get a new owner in time.
+func ownersPlan(name string, within time.Duration, s Step) Plan {
+	p := withOwners(sickPlan(name, s))
+	p.FewProbers, p.OwnedWithin = true, within
+	p.MustCheck = append(p.MustCheck, checkedOwners)
+	return p
 }
 
 // sickPlan makes a plan with Sick. A fault lasts until all its checks have passed, and at least for Step.For.
@@ -32,6 +42,11 @@ func sickPlan(name string, steps ...Step) Plan {
 	}
 	return Plan{Name: name, Founders: 3, Sick: true, Pace: 2 * second, SyncMs: [2]int{1, 2}, Absent: allWork,
 		Steps: steps, MustCheck: []string{checkedReturns}}
+}
+
+func withOwners(p Plan) Plan {
+	p.Owners = true
+	return p
 }
 
 func withClientIDs(p Plan) Plan {
@@ -44,7 +59,7 @@ func linksPlan(seed uint64) Plan {
 	all := linkCombinations()
 	n := uint64(len(all))
 	fault := []string{"cut-links", "blocked-links"}[(seed-1)/n%2]
-	p := sickPlan("links", Step{Fault: fault, What: all[(seed-1)%n].String()})
+	p := withOwners(sickPlan("links", Step{Fault: fault, What: all[(seed-1)%n].String()}))
 	p.Seed = seed
 	return p
 }
