@@ -59,7 +59,7 @@ func linksPlan(seed uint64) Plan {
 	all := linkCombinations()
 	n := uint64(len(all))
 	fault := []string{"cut-links", "blocked-links"}[(seed-1)/n%2]
-	p := withOwners(sickPlan("links", Step{Fault: fault, What: all[(seed-1)%n].String()}))
+	p := sickPlan("links", Step{Fault: fault, What: all[(seed-1)%n].String()})
 	p.Seed = seed
 	return p
 }
