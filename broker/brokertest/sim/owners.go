@@ -27,6 +27,8 @@ type exclusive struct {
 	// topic and queue say that the leader of such a thing decides about the owner. The owner's broker leads it. A
 	// queue's consumers need not be at its leader, so the rival's broker leads a second one.
 	topic, queue bool
+	// resumes says that the rival counts as the owner itself, which has connected again. It need not wait.
+	resumes bool
 	// take returns when the client owns the thing. lost then waits until it is told otherwise. ctx ends the client.
 	take func(c contender, ctx context.Context) (lost func(), err error)
 }
@@ -147,7 +149,7 @@ func (cs *contests) challenge(c *contest) (taken bool) {
 	select {
 	case <-c.told:
 	case <-time.After(toldWithin):
-		if c.owner.at.serving() != nil {
+		if !c.resumes && c.owner.at.serving() != nil {
 			cs.r.problem("two clients own %s", c)
 		}
 	}

@@ -22,7 +22,7 @@ var exclusives = []exclusive{
 	{kind: "exclusive queue", take: contender.takeQueue},
 	{kind: "exclusive consumer", queue: true, take: contender.takeConsumer},
 	{kind: "single active consumer", queue: true, take: contender.takeActiveConsumer},
-	{kind: "MQTT client ID", take: contender.takeMQTTClientID},
+	{kind: "MQTT client ID", resumes: true, take: contender.takeMQTTClientID},
 	{kind: "JMS client ID", take: contender.takeJMSClientID},
 	{kind: "JMS exclusive consumer", queue: true, take: contender.takeJMSConsumer},
 	{kind: "Pulsar exclusive subscription", topic: true, take: contender.takeSubscription},

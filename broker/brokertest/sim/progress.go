@@ -124,7 +124,7 @@ func (p *prober) completed(since time.Time) error {
 func (p *prober) stalled(since time.Time, limit time.Duration) error {
 	limit += health.ClientGrace
 	if p.leased {
-		limit = max(limit, 25*second) // the MQTT client IDs of a broker that is cut off are free after 23 s
+		limit = max(limit, 25*second) // a broker that is cut off keeps its MQTT lease for 20 s
 	}
 	all := p.latencies(since)
 	if len(all) == 0 || slices.Max(all) <= limit {

@@ -19,8 +19,6 @@ const (
 	sickAim = 16 * time.Second
 	// leaseAim replaces it for the clients with state of a broker that is cut off, which stay until its leases end.
 	leaseAim = 25 * time.Second
-	// frozenLeaseAim is the wait for an MQTT client ID whose broker is silent but accepts connections.
-	frozenLeaseAim = 55 * time.Second
 	// progressWithin is the longest wait of a workload, whose clients also wait for locks and their own timeouts. After
 	// the same time, a slow disk must no longer affect latency.
 	progressWithin = 30 * time.Second
@@ -31,8 +29,6 @@ func (e episode) limit(w *workload) time.Duration {
 	name, isProbe := strings.CutPrefix(w.name, probePrefix)
 	switch {
 	case name == "go" || name == "cli":
-	case e.kind == frozenHost && name == "mqtt-tuned":
-		return frozenLeaseAim
 	case e.kind == frozenHost && strings.HasSuffix(name, "-tuned"):
 		return progressWithin
 	case e.kind == frozenHost: // only the client's timeouts can end the wait

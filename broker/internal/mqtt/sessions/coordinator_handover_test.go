@@ -2,9 +2,7 @@ package sessions
 
 import (
 	"testing"
-	"time"
 
-	"github.com/flotilla-log/flotilla/broker/internal/module/presence"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
 )
 
@@ -16,26 +14,19 @@ func TestEviction(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		silent, evicted uint64
-		evidence        presence.State
 		ticks           int
 	}{
-		"the owner's broker has stopped":   {owner, owner, presence.Gone, silentTicks + 1},
-		"the owner's broker is cut off":    {owner, owner, presence.Absent, int((cutOffTimeout + 3*time.Second) / tick)},
-		"the successor's broker is silent": {successor, successor, presence.Absent, silentTicks + 1},
-		"the owner does not finish":        {0, owner, presence.Heard, handoverTicks + 1},
+		"the owner's broker is silent":     {owner, owner, silentTicks + 1},
+		"the successor's broker is silent": {successor, successor, silentTicks + 1},
+		"the owner does not finish":        {0, owner, handoverTicks + 1},
 	} {
 		var e evictor
-		var silence presence.Silence
-		tickAt := func(n int) []state.Change {
-			silence.Add(tick, c.evidence)
-			return e.tick(s, map[uint64]int{c.silent: n}, map[uint64]presence.Silence{c.silent: silence})
-		}
 		for n := 1; n < c.ticks; n++ {
-			if len(tickAt(n)) > 0 {
+			if len(e.tick(s, map[uint64]int{c.silent: n})) > 0 {
 				t.Fatalf("%s: an eviction at tick %d", name, n)
 			}
 		}
-		changes := tickAt(c.ticks)
+		changes := e.tick(s, map[uint64]int{c.silent: c.ticks})
 		if len(changes) != 1 || changes[0].(*state.Evict).Conn.Lease != c.evicted {
 			t.Errorf("%s: got %+v", name, changes)
 		}

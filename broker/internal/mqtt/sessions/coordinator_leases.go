@@ -14,17 +14,17 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metadata"
 )
 
-// The end of a lease frees its client IDs, so it waits until the broker has disconnected those clients.
+// The end of a lease ends its sessions and publishes their wills, so it waits until the broker has disconnected those
+// clients.
 //
 // A lease does not name its broker. So while one is silent, the coordinator asks all brokers for theirs. A lease that
 // nobody names may belong to any broker that does not answer, and gets the strongest evidence on those brokers.
 
 const (
 	// cutOffTimeout is how long a broker keeps its clients while it is cut off from the coordinator or its quorum. The
-	// coordinator keeps their client IDs for as long.
+	// coordinator keeps their sessions for as long.
 	cutOffTimeout = 20 * time.Second
-	// goneTimeout is how long the lease of a broker that has stopped outlasts its last renewal. Its client IDs are free
-	// sooner, but its wills wait.
+	// goneTimeout is how long the lease of a broker that has stopped outlasts its last renewal.
 	goneTimeout   = 8 * time.Second
 	surveyTimeout = time.Second
 	// lateTicks is the silence from which the survey runs. Its first result is there after silentTicks.

@@ -38,7 +38,7 @@ func (c *coordinator) expire(ctx context.Context) {
 					silent[id] = before[id] + 1
 				}
 			}
-			changes = append(changes, handovers.tick(s, silent, silences)...)
+			changes = append(changes, handovers.tick(s, silent)...)
 			if expiryMs > 0 && n%abandonedTicks == 0 {
 				changes = append(changes, s.Abandoned(nowMs-expiryMs)...)
 			}
