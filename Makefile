@@ -122,6 +122,7 @@ test-tools: check-go ## Test the release tool, the soak's checks and the benchma
 	$(GO) -C scripts/deploy/release test -vet=off ./...
 	$(GO) -C scripts/chaos/soak test -vet=off ./...
 	$(GO) -C scripts/bench/peers test -vet=off ./...
+	$(GO) -C scripts/internal/volume test -vet=off ./...
 
 fmt: check-go ## Format all Go files
 	gofmt -w $$(git ls-files -co --exclude-standard '*.go' | grep -v '\.pb\.go$$')
@@ -198,9 +199,9 @@ soak: $(if $(SHORT_EXPIRY),,build) bin/soak ## Run clients of every protocol und
 	@$(if $(SHORT_EXPIRY),overlay=$$($(GO) -C scripts/chaos/soak run ./shortexpiry '$(CURDIR)' '$(CURDIR)/bin/shortexpiry') && $(GO) build -overlay "$$overlay" -o bin/shortexpiry/flotilla ./cmd/flotilla)
 	@./bin/soak -flotilla bin/$(if $(SHORT_EXPIRY),shortexpiry/)flotilla -time $(SOAK_TIME) $(if $(SEED),-seed $(SEED)) $(ARGS)
 
-ORDINARY = ./bin/soak -ordinary -flotilla bin/flotilla -seed $(or $(SEED),1) $(ARGS)
+ORDINARY = ./bin/soak -ordinary -flotilla bin/flotilla -seed $(or $(SEED),1) $(if $(SWEEP),-sweep $(SWEEP)) $(ARGS)
 
-ordinary: build bin/soak ## Check that well-behaved applications come through everyday events unharmed; FROM=commit or binary compares with a release (needs Java, Maven and Python; some events need root)
+ordinary: build bin/soak ## Check that well-behaved applications come through everyday events unharmed; FROM=commit or binary compares with a release, and with SWEEP=30m does so in drawn trials (needs Java, Maven and Python; some events need root)
 	@./scripts/conformance/kafka/setup java-driver python
 	@test -x bin/ordinary-python/bin/pip || python3 -m venv bin/ordinary-python
 	@bin/ordinary-python/bin/pip install --quiet --disable-pip-version-check --requirement scripts/chaos/soak/programs/requirements.txt
@@ -408,10 +409,10 @@ test-kubernetes: build ## Test the Helm chart under load in a private Kubernetes
 	./scripts/verify/kubernetes/isolate bin/kubernetes bin/kubernetes/kubernetes $(ARGS)
 
 ##@ Run every night
-NIGHTLY := race sim chaos power fuzz conformance debian examples upgrade stall ordinary overload noisy
+NIGHTLY := race sim chaos power fuzz conformance debian examples upgrade stall ordinary sweep overload noisy
 .PHONY: nightly $(NIGHTLY:%=nightly-%)
 
-nightly: ## Run nightly-race, -sim, -chaos, -power, -fuzz, -conformance, -debian, -examples, -upgrade, -stall, -ordinary, -overload and -noisy, and list their results; takes hours
+nightly: ## Run nightly-race, -sim, -chaos, -power, -fuzz, -conformance, -debian, -examples, -upgrade, -stall, -ordinary, -sweep, -overload and -noisy, and list their results; takes hours
 	@GO='$(GO)' ./scripts/verify/nightly $(NIGHTLY)
 
 $(NIGHTLY:%=nightly-%): nightly-%:

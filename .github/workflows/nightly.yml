@@ -32,6 +32,7 @@ jobs:
           - { part: upgrade, minutes: 60 }
           - { part: stall, minutes: 120 }
           - { part: ordinary, minutes: 75, packages: iproute2 strace, clients: true, root: true }
+          - { part: sweep, minutes: 135, packages: iproute2 strace, clients: true, root: true }
           - { part: overload, minutes: 45, root: true, cgroup: true }
           - { part: noisy, minutes: 45, root: true, cgroup: true }
     env:
@@ -39,7 +40,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with:
-          fetch-depth: 0 # two parts build the last release from its commit
+          fetch-depth: 0 # three parts build the last release from its commit
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:

@@ -406,6 +406,8 @@ type Usage struct {
 	RSS int64 // bytes, now
 	// Written is the bytes that it has sent to the disk, also those that were not synced.
 	Written int64
+	// Read is the bytes that it has read from files and sockets, also from the page cache.
+	Read int64
 }
 
 // withoutSettings keeps the caller's FLOTILLA_* variables away from the brokers.

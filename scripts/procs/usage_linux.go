@@ -37,21 +37,25 @@ func UsageOf(pid int) (Usage, error) {
 	}
 	n := func(i int) int64 { v, _ := strconv.ParseInt(string(f[i]), 10, 64); return v }
 	u := Usage{CPU: time.Duration(n(11)+n(12)) * 10 * time.Millisecond, RSS: n(21) * int64(os.Getpagesize())}
-	u.Written, err = written(pid)
+	u.Written, err = ioCounter(pid, "write_bytes")
+	if err != nil {
+		return u, err
+	}
+	u.Read, err = ioCounter(pid, "rchar")
 	return u, err
 }
 
-func written(pid int) (int64, error) {
+func ioCounter(pid int, name string) (int64, error) {
 	io, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
 	if err != nil {
 		return 0, err
 	}
 	for line := range bytes.Lines(io) {
-		if rest, ok := bytes.CutPrefix(line, []byte("write_bytes:")); ok {
+		if rest, ok := bytes.CutPrefix(line, []byte(name+":")); ok {
 			return strconv.ParseInt(string(bytes.TrimSpace(rest)), 10, 64)
 		}
 	}
-	return 0, fmt.Errorf("/proc/%d/io has no write_bytes", pid)
+	return 0, fmt.Errorf("/proc/%d/io has no %s", pid, name)
 }
 
 func freeBytes(dir string) (uint64, error) {

@@ -7,7 +7,6 @@ tool github.com/nats-io/nats-server/v2
 require (
 	github.com/flotilla-log/flotilla v0.0.0
 	github.com/google/pprof v0.0.0-20261207092506-5fc685c84086
-	github.com/hanwen/go-fuse/v2 v2.12.1
 	github.com/nats-io/nats.go v1.55.0
 	github.com/rabbitmq/amqp091-go v1.17.0
 	github.com/twmb/franz-go v1.22.2
@@ -16,12 +15,15 @@ require (
 	golang.org/x/sys v0.50.0
 )
 
+require github.com/hanwen/go-fuse/v2 v2.12.1 // indirect
+
 require (
 	github.com/anishathalye/porcupine v1.3.1 // indirect
 	github.com/antithesishq/antithesis-sdk-go v0.8.0-default-no-op // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
 	github.com/dustin/go-humanize v1.1.0 // indirect
 	github.com/fatih/color v1.19.0 // indirect
+	github.com/flotilla-log/flotilla/scripts/internal/volume v0.0.0
 	github.com/google/go-tpm v0.9.8 // indirect
 	github.com/hashicorp/go-hclog v1.6.3 // indirect
 	github.com/klauspost/compress v1.21.0 // indirect
@@ -47,3 +49,5 @@ require (
 )
 
 replace github.com/flotilla-log/flotilla => ../../..
+
+replace github.com/flotilla-log/flotilla/scripts/internal/volume => ../../internal/volume

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/flotilla-log/flotilla/scripts/bench/peers/internal/volume"
+	"github.com/flotilla-log/flotilla/scripts/internal/volume"
 	"github.com/flotilla-log/flotilla/scripts/procs"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/flotilla-log/flotilla/scripts/bench/peers/internal/volume"
+	"github.com/flotilla-log/flotilla/scripts/internal/volume"
 )
 
 // The part "tail" measures the keyed load with the clients' default settings while a cluster is disturbed. Each system

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/flotilla-log/flotilla/scripts/bench/peers/internal/volume"
+	"github.com/flotilla-log/flotilla/scripts/internal/volume"
 )
 
 // The part "volumes" gives each server an emulated cloud volume. Each system has the machine to itself, and one cluster

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/flotilla-log/flotilla/scripts/bench/peers/internal/volume"
+	"github.com/flotilla-log/flotilla/scripts/internal/volume"
 )
 
 func fullSpeedTrial(name, label string, limits volume.Limits, shards, clients int) trial {

@@ -14,6 +14,9 @@ import (
 
 // dialGo returns a Flotilla client that logs in with a password. The caller closes it.
 func (c *cluster) dialGo(user string, addrs ...string) (*client.Client, error) {
+	if c.unsecured() {
+		return client.New(addrs)
+	}
 	return client.New(addrs, client.WithTLS(c.serverTLS), client.WithUser(user, c.password))
 }
 

@@ -27,6 +27,9 @@ func (c *cluster) dialKafkaWithDefaults(user string, opts ...kgo.Opt) (*kgo.Clie
 	if c.ordinary { // the spare broker never starts
 		seeds = seeds[:replicas]
 	}
+	if c.unsecured() {
+		return kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(seeds...)}, opts...)...)
+	}
 	return kgo.NewClient(append([]kgo.Opt{
 		kgo.SeedBrokers(seeds...),
 		kgo.DialTLSConfig(c.serverTLS),

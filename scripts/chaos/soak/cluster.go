@@ -30,6 +30,9 @@ type cluster struct {
 	enduring    bool           // this is the endurance run
 	ordinary    bool           // this is the ordinary run
 	short       bool           // this is its short form
+	trial       *trial         // nil unless this is a trial of the sweep
+	spent       procs.Usage    // the CPU time and the reads of a trial's brokers that have ended
+	volumes     []emulatedDisk // empty unless the trial asks for them
 	memoryLimit int64          // of the brokers that the ordinary run starts next
 	outages     outages        // of the ordinary run
 	net         *netns.Network // nil unless the run makes links fail
@@ -75,6 +78,15 @@ func newCluster(o options, fail func(error)) (_ *cluster, err error) {
 	}()
 	if err := c.issueCertificates(binary); err != nil {
 		return nil, err
+	}
+	if o.trial {
+		c.trial, err = parseTrial(o.values, o.seed)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if c.unsecured() { // it accepts any password
+		c.password, c.secretKey = "unused", "unused"
 	}
 	if c.objectDir, err = os.MkdirTemp("", "flotilla-soak-objects-"); err != nil {
 		return nil, err
@@ -154,7 +166,9 @@ func newCluster(o options, fail func(error)) (_ *cluster, err error) {
 			if limited {
 				argv = c.cgroups.wrap(i, append(argv, fmt.Sprint("--memory-limit=", noisyMemoryLimit)))
 			}
-			if c.ordinary {
+			if c.trial != nil {
+				argv = c.trialCommand(i, argv, o.from)
+			} else if c.ordinary {
 				argv = append(argv, fmt.Sprint("--memory-limit=", c.memoryLimit))
 			}
 			if c.enduring {
@@ -165,17 +179,39 @@ func newCluster(o options, fail func(error)) (_ *cluster, err error) {
 			} else if c.net != nil {
 				argv = c.net.Wrap(i, argv)
 			}
+			if c.unsecured() {
+				return append(argv, "--insecure", "--rack", rackOf(i))
+			}
 			return append(argv, "--tls-dir", c.tlsDir("broker", i+1), "--rack", rackOf(i))
 		},
 	})
 	if err != nil {
 		return nil, err
 	}
-	if c.client, err = client.New(c.procs.Addrs(), client.WithTLSDir(c.tlsDir("client", "admin"))); err != nil {
+	var login []client.Option
+	if !c.unsecured() {
+		login = append(login, client.WithTLSDir(c.tlsDir("client", "admin")))
+	}
+	c.client, err = client.New(c.procs.Addrs(), login...)
+	if err != nil {
 		return nil, err
 	}
 	c.admin = c.client.Admin()
-	return c, nil
+	if c.trial != nil && c.trial.volume {
+		err = c.mountVolumes()
+	}
+	return c, err
+}
+
+// unsecured reports whether the cluster has neither TLS nor logins.
+func (c *cluster) unsecured() bool { return c.trial != nil && !c.trial.tls }
+
+// scheme returns the URL scheme for a protocol such as http.
+func (c *cluster) scheme(protocol string) string {
+	if c.unsecured() {
+		return protocol + "://"
+	}
+	return protocol + "s://"
 }
 
 func (c *cluster) brokerFlags() []string {
@@ -206,6 +242,9 @@ func (c *cluster) close() (err error) {
 			c.kill(i)
 		}
 		c.watchers.Wait()
+		for _, v := range c.volumes {
+			err = errors.Join(err, v.Close())
+		}
 		err = errors.Join(err, c.procs.Close())
 	}
 	for _, b := range c.balancers() {
@@ -225,6 +264,9 @@ func (c *cluster) close() (err error) {
 func (c *cluster) bootstrap(ctx context.Context) error {
 	if err := c.start(ctx, c.members...); err != nil {
 		return err
+	}
+	if c.unsecured() {
+		return nil
 	}
 	if c.ordinary {
 		return c.createAppUser(ctx)
@@ -266,6 +308,7 @@ func (c *cluster) start(ctx context.Context, brokers ...int) error {
 func (c *cluster) kill(brokers ...int) {
 	for _, i := range brokers {
 		c.stops[i].Add(1)
+		c.keepUsage(i)
 		c.procs.Kill(i)
 	}
 }
@@ -273,6 +316,7 @@ func (c *cluster) kill(brokers ...int) {
 func (c *cluster) stop(brokers ...int) error {
 	for _, i := range brokers {
 		c.stops[i].Add(1)
+		c.keepUsage(i)
 	}
 	return c.procs.StopSome(brokers, patience)
 }

@@ -41,11 +41,16 @@ type options struct {
 	from         string
 	applications []string
 	events       []string
+
+	sweep  time.Duration
+	values string
+	trial  bool
 }
 
 func (o options) logDir() string { return filepath.Join(o.logs, fmt.Sprint(o.seed)) }
 
 func main() {
+	serveVolumeIfChild()
 	var o options
 	flag.StringVar(&o.binary, "flotilla", "bin/flotilla", "the broker binary")
 	flag.DurationVar(&o.time, "time", 20*time.Minute, "duration of the steps or the traffic; 1h with -endurance")
@@ -70,6 +75,12 @@ func main() {
 	flag.StringVar(&o.from, "from", "", "with -ordinary, the binary of a release to compare with")
 	selection(&o.applications, "applications", slices.Sorted(maps.Keys(applications)))
 	selection(&o.events, "events", eventNames())
+	flag.DurationVar(&o.sweep, "sweep", 0,
+		"with -ordinary and -from, compare the builds for this long in trials that are drawn from the seed")
+	flag.StringVar(&o.values, "values", "",
+		"restrict the sweep, as in client=java,size=30KB+10MB; without -sweep, it ends when all pairs are covered"+
+			describeDimensions())
+	flag.BoolVar(&o.trial, "trial", false, "run the trial of -values on one build; the sweep does this for each run")
 	flag.Parse()
 	if o.sick && !isSet("workloads") {
 		o.workloads = sickWorkloads

@@ -57,6 +57,12 @@ func runOrdinary(ctx context.Context, o options) error {
 	if o.noisy || o.endurance || o.sick {
 		return errors.New("-ordinary excludes -noisy, -endurance and -sick")
 	}
+	if o.trial {
+		return runTrial(ctx, o)
+	}
+	if o.sweep > 0 || o.values != "" {
+		return runSweep(ctx, o)
+	}
 	o.events = possibleEvents(o)
 	if o.from == "" {
 		return newSoak(o.seed).run(ctx, o)
@@ -89,6 +95,9 @@ type period struct {
 
 func (s *soak) playOrdinary(ctx context.Context, o options) error {
 	s.logf("seed %d, %s", o.seed, o.binary)
+	if s.trial != nil {
+		return s.playTrial(ctx)
+	}
 	if err := s.startApplications(ctx, o, ""); err != nil {
 		return err
 	}

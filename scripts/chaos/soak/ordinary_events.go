@@ -34,7 +34,8 @@ const (
 	shortFormWait = time.Minute
 )
 
-// schedule has the events in their order. A blip ends before a broker is set aside, and a pause does not.
+// schedule has the events in their order. A blip ends before a broker is set aside, and a pause does not. The sweep
+// draws them by the patterns in dimensions.
 var schedule = []event{
 	{name: "rolling-restart", play: (*soak).restartInTurn, wait: usualWait},
 	{name: "broker-down", play: (*soak).keepOneDown, wait: usualWait},
@@ -175,7 +176,7 @@ func pauseOf(name string, length time.Duration, inject injection, needs func() e
 		if err := errors.Join(err, heal()); err != nil {
 			return err
 		}
-		if err := s.awaitReturn(ctx); err != nil {
+		if err := s.settle(ctx); err != nil {
 			return err
 		}
 		return s.spreadClients(ctx)

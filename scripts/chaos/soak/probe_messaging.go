@@ -95,10 +95,14 @@ type amqpProber struct {
 
 func (p amqpProber) queue(i int) string { return fmt.Sprint(p.w.name, "-", i+1) }
 
+func (c *cluster) amqpURL(addr string) string {
+	return fmt.Sprintf("%s%s:%s@%s/", c.scheme("amqp"), appUser, c.password, addr)
+}
+
 func (p amqpProber) connect(addr string, use func(*amqp.Channel) error) error {
 	config := p.config
 	config.TLSClientConfig = p.w.serverTLS.Clone()
-	conn, err := amqp.DialConfig(fmt.Sprintf("amqps://%s:%s@%s/", appUser, p.w.password, addr), config)
+	conn, err := amqp.DialConfig(p.w.amqpURL(addr), config)
 	if err != nil {
 		return errors.New("connecting: " + err.Error()) // see amqpClient.connect
 	}
@@ -149,6 +153,16 @@ func (p amqpProber) awaitConfirm(confirm *amqp.DeferredConfirmation) error {
 
 // consume calls task, unless it is nil, before each acknowledgement. It finishes the current message before it returns.
 func (p amqpProber) consume(ch *amqp.Channel, queue string, r *reader, stay func() bool, task func()) error {
+	return p.handleEach(ch, queue, stay, func(d amqp.Delivery) {
+		r.received(strings.TrimSpace(string(d.Body)), copyID(d), time.Now())
+		if task != nil {
+			task()
+		}
+	})
+}
+
+// handleEach acknowledges each delivery when handle has returned.
+func (p amqpProber) handleEach(ch *amqp.Channel, queue string, stay func() bool, handle func(amqp.Delivery)) error {
 	deliveries, err := ch.Consume(queue, "", false, false, false, false, nil)
 	if err != nil {
 		return err
@@ -166,10 +180,7 @@ func (p amqpProber) consume(ch *amqp.Channel, queue string, r *reader, stay func
 				if !open {
 					return
 				}
-				r.received(strings.TrimSpace(string(d.Body)), copyID(d), time.Now())
-				if task != nil {
-					task()
-				}
+				handle(d)
 				_ = d.Ack(false) // fails only with the channel, which ends the deliveries
 			}
 		}
@@ -229,8 +240,9 @@ func (p mqttProber) connect(
 	if p.willTopic != "" {
 		options.SetWill(p.willTopic, p.will, 1, false)
 	}
-	c := mqtt.NewClient(options.AddBroker("tls://" + addr).SetKeepAlive(p.keepAlive).SetPingTimeout(p.pingTimeout).
-		SetDefaultPublishHandler(handle).SetConnectionLostHandler(func(mqtt.Client, error) { lost() }))
+	c := mqtt.NewClient(options.AddBroker(p.w.scheme("mqtt") + addr).SetKeepAlive(p.keepAlive).
+		SetPingTimeout(p.pingTimeout).SetDefaultPublishHandler(handle).
+		SetConnectionLostHandler(func(mqtt.Client, error) { lost() }))
 	if err := awaitToken(open, c.Connect()); err != nil {
 		return err
 	}

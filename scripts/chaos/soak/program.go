@@ -54,15 +54,22 @@ func javaCommand(name string, jvmFlags ...string) kafkaCommand {
 	}
 }
 
-func librdkafkaCommand(w *workload) ([]string, error) {
-	source, err := w.writeSource("probe.py")
-	return append([]string{installedClient("python/bin/python")}, w.kafkaArguments(source,
-		"ssl.ca.location="+w.caFile(), "sasl.username="+appUser, "sasl.password="+w.password)...), err
+var librdkafkaCommand = pythonCommand("probe.py")
+
+func pythonCommand(name string) kafkaCommand {
+	return func(w *workload) ([]string, error) {
+		source, err := w.writeSource(name)
+		return append([]string{installedClient("python/bin/python")}, w.kafkaArguments(source,
+			"ssl.ca.location="+w.caFile(), "sasl.username="+appUser, "sasl.password="+w.password)...), err
+	}
 }
 
-func (w *workload) kafkaArguments(source string, settings ...string) []string {
-	return append([]string{source, w.name, "bootstrap.servers=" + strings.Join(w.procs.KafkaAddrs()[:replicas], ","),
-		"security.protocol=SASL_SSL", "sasl.mechanism=SCRAM-SHA-256"}, settings...)
+func (w *workload) kafkaArguments(source string, login ...string) []string {
+	args := []string{source, w.name, "bootstrap.servers=" + strings.Join(w.procs.KafkaAddrs()[:replicas], ",")}
+	if w.unsecured() {
+		return args
+	}
+	return slices.Concat(args, []string{"security.protocol=SASL_SSL", "sasl.mechanism=SCRAM-SHA-256"}, login)
 }
 
 func (c *credentials) caFile() string { return filepath.Join(c.tlsDir("client", appUser), "ca.crt") }

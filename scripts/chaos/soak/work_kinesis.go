@@ -68,8 +68,8 @@ func newKinesisClient(w *workload) *kinesis.Client {
 	transport := &http.Transport{TLSClientConfig: w.serverTLS.Clone(), ForceAttemptHTTP2: true}
 	w.cleanup(transport.CloseIdleConnections)
 	return kinesis.New(kinesis.Options{
-		Region: sqsRegion, BaseEndpoint: new("https://" + w.kinesis.Addr()), Retryer: w.awsRetryer(aws.NopRetryer{}),
-		HTTPClient: &http.Client{Transport: transport},
+		Region: sqsRegion, BaseEndpoint: new(w.scheme("http") + w.kinesis.Addr()),
+		Retryer: w.awsRetryer(aws.NopRetryer{}), HTTPClient: &http.Client{Transport: transport},
 		Credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
 			return aws.Credentials{AccessKeyID: appUser, SecretAccessKey: w.secretKey}, nil
 		}),

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
 	grpccredentials "google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/resolver"
 	"google.golang.org/grpc/resolver/manual"
 	"google.golang.org/grpc/status"
@@ -75,6 +76,10 @@ func newPubSubClient(ctx context.Context, w *workload) (*pubsub.Client, error) {
 	if err := os.Unsetenv("PUBSUB_EMULATOR_HOST"); err != nil {
 		return nil, err
 	}
+	transport := grpccredentials.NewTLS(w.mutualTLS)
+	if w.unsecured() {
+		transport = insecure.NewCredentials()
+	}
 	slots := manual.NewBuilderWithScheme("slots")
 	slots.InitialState(resolver.State{Addresses: []resolver.Address{{Addr: "1"}, {Addr: "2"}, {Addr: "3"}}})
 	conn, err := grpc.NewClient("slots:///"+w.pubsub.Addr(), grpc.WithResolvers(slots), grpc.WithNoProxy(),
@@ -84,7 +89,7 @@ func newPubSubClient(ctx context.Context, w *workload) (*pubsub.Client, error) {
 		grpc.WithDefaultServiceConfig(`{"loadBalancingConfig": [{"round_robin": {}}]}`),
 		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: attemptTimeout,
 			Backoff: backoff.Config{BaseDelay: retryPause, Multiplier: 2, MaxDelay: time.Second}}),
-		grpc.WithTransportCredentials(grpccredentials.NewTLS(w.mutualTLS)))
+		grpc.WithTransportCredentials(transport))
 	if err != nil {
 		return nil, err
 	}

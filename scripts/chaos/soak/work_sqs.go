@@ -108,7 +108,7 @@ func newSQSClient(w *workload) *sqs.Client {
 	w.cleanup(transport.CloseIdleConnections)
 	return sqs.New(sqs.Options{
 		Region:       sqsRegion,
-		BaseEndpoint: new("https://" + w.sqs.Addr()),
+		BaseEndpoint: new(w.scheme("http") + w.sqs.Addr()),
 		HTTPClient:   &http.Client{Transport: transport},
 		Credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
 			return aws.Credentials{AccessKeyID: appUser, SecretAccessKey: w.secretKey}, nil

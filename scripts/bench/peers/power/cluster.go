@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/flotilla-log/flotilla/scripts/bench/peers/internal/volume"
+	"github.com/flotilla-log/flotilla/scripts/internal/volume"
 	"github.com/flotilla-log/flotilla/scripts/procs"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/flotilla-log/flotilla/scripts/bench/peers/internal/volume"
 	"github.com/flotilla-log/flotilla/scripts/chaos/checker"
+	"github.com/flotilla-log/flotilla/scripts/internal/volume"
 	"github.com/flotilla-log/flotilla/scripts/measure"
 	"github.com/flotilla-log/flotilla/scripts/procs"
 )

@@ -132,8 +132,11 @@ func (v *Volume) Sync() error { return withFile(v.dir, unix.Syncfs) }
 func (v *Volume) Trim() error { return run(exec.Command("fstrim", v.dir)) }
 
 // Evict removes the synced contents of the volume's files from the page cache.
-func (v *Volume) Evict() error {
-	return filepath.WalkDir(v.dir, func(path string, entry fs.DirEntry, err error) error {
+func (v *Volume) Evict() error { return Evict(v.dir) }
+
+// Evict removes the synced contents of the files under dir from the page cache. It needs neither root nor a volume.
+func Evict(dir string) error {
+	return filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.Type().IsRegular() {
 			err = withFile(path, func(fd int) error { return unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED) })
 		}

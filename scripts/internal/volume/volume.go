@@ -11,6 +11,8 @@
 //  2. The kernel releases a loop device when its file system is unmounted.
 //  3. The child ends when nothing uses its file. It runs outside the namespace, because the last process in there
 //     unmounts the file system, and the child has to serve that.
+//
+// The package is a module of its own, so that the main module does not depend on FUSE.
 package volume
 
 import (

@@ -1,0 +1,124 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// The figures of a run, besides the counted harms.
+const (
+	completionFigure    = "completion s"
+	waitFigure          = "longest wait s"
+	neighbourWaitFigure = "neighbour's wait s"
+	cpuFigure           = "CPU s"
+	readFigure          = "read MB"
+)
+
+// tolerance lets a figure exceed the release's by a part of that, plus a margin.
+type tolerance struct {
+	figure       string
+	part, margin float64
+}
+
+var tolerances = []tolerance{
+	{string(failure), 1, 3},
+	{string(disconnection), 1, 2},
+	{string(duplicate), 1, 3},
+	{string(loss), 0, 0},
+	{completionFigure, 0.5, 1.5},
+	{waitFigure, 1, 3},
+	{neighbourWaitFigure, 1, 2},
+	{cpuFigure, 0.5, 1},
+	{readFigure, 0.5, 50},
+}
+
+// exceeded reports whether the candidate is worse by more than a fraction of the tolerance.
+func (t tolerance) exceeded(release, candidate, fraction float64) bool {
+	return candidate-release > fraction*(t.part*release+t.margin)
+}
+
+// runResult is what one run of a trial has measured.
+type runResult struct {
+	Figures  map[string]float64
+	Examples map[string]string // the first incident of each harm
+}
+
+const releaseBuild, candidateBuild = 0, 1
+
+var buildNames = [...]string{releaseBuild: "release", candidateBuild: "candidate"}
+
+// pairedRuns has a result for each build.
+type pairedRuns [2]runResult
+
+func (p pairedRuns) figure(name string) (release, candidate float64) {
+	return p[releaseBuild].Figures[name], p[candidateBuild].Figures[name]
+}
+
+func (p pairedRuns) String() string {
+	var cells []string
+	for _, t := range tolerances {
+		if release, candidate := p.figure(t.figure); release > 0 || candidate > 0 {
+			cells = append(cells, fmt.Sprintf("%s %g | %g", t.figure, release, candidate))
+		}
+	}
+	return strings.Join(cells, ",  ")
+}
+
+func (p pairedRuns) validate() error {
+	for _, t := range tolerances {
+		for build, r := range p {
+			if _, ok := r.Figures[t.figure]; !ok {
+				return fmt.Errorf("the run of the %s has no figure %q", buildNames[build], t.figure)
+			}
+		}
+	}
+	if release, candidate := p.figure(string(loss)); release > 0 && candidate > 0 {
+		return fmt.Errorf("both builds lose messages, or do not deliver them in time: %s", p)
+	}
+	return nil
+}
+
+// confirmationRounds is how often a difference must show. Some figures take one of two values by chance, depending on
+// whom an event hits. Equal builds then differ in one round of four, and in five rounds once in 1,024 trials.
+const confirmationRounds = 5
+
+// compareBuilds returns the figures in which the candidate is worse. Such a figure exceeds its tolerance in the first
+// round and in the medians, and half of it in every round. With an error, the trial has no verdict.
+func compareBuilds(runRound func(round int) (pairedRuns, error)) (worse, _ error) {
+	var rounds []pairedRuns
+	suspects := slices.Clone(tolerances)
+	for fraction := 1.0; len(suspects) > 0 && len(rounds) < confirmationRounds; fraction = 0.5 {
+		results, err := runRound(len(rounds))
+		if err == nil {
+			err = results.validate()
+		}
+		if err != nil {
+			return nil, err
+		}
+		rounds = append(rounds, results)
+		suspects = slices.DeleteFunc(suspects, func(t tolerance) bool {
+			release, candidate := results.figure(t.figure)
+			return !t.exceeded(release, candidate, fraction)
+		})
+	}
+	for _, t := range suspects {
+		var before, now []float64
+		for _, results := range rounds {
+			before = append(before, results[releaseBuild].Figures[t.figure])
+			now = append(now, results[candidateBuild].Figures[t.figure])
+		}
+		if !t.exceeded(medianOf(before), medianOf(now), 1) {
+			continue
+		}
+		text := fmt.Sprintf("WORSE: %s: %v, and %v on the release", t.figure, now, before)
+		if example := rounds[0][candidateBuild].Examples[t.figure]; example != "" {
+			text += "; such as: " + example
+		}
+		worse = errors.Join(worse, errors.New(text))
+	}
+	return worse, nil
+}
+
+func medianOf(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
