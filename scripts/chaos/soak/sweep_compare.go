@@ -24,7 +24,7 @@ type tolerance struct {
 
 var tolerances = []tolerance{
 	{string(failure), 1, 3},
-	{string(disconnection), 1, 2},
+	{string(disconnection), 1, 1},
 	{string(duplicate), 1, 3},
 	{string(loss), 0, 0},
 	{completionFigure, 0.5, 1.5},

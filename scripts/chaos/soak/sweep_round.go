@@ -27,6 +27,7 @@ func (s *sweep) trialDir(t *trial) string { return filepath.Join(s.logs, fmt.Spr
 // runRound runs a trial once on each build. In the first round, and if the readers mostly wait, the builds run side by
 // side. Otherwise they run one after the other, and the order alternates.
 func (s *sweep) runRound(ctx context.Context, t *trial, values string, round int) (results pairedRuns, _ error) {
+	binaries := [...]string{releaseBuild: s.from, candidateBuild: s.binary}
 	var errs [2]error
 	var prepared, ended sync.WaitGroup
 	sideBySide := round == 0 || t.task > 0
@@ -42,8 +43,8 @@ func (s *sweep) runRound(ctx context.Context, t *trial, values string, round int
 			arrive := sync.OnceFunc(prepared.Done)
 			defer arrive()
 			dir := filepath.Join(s.trialDir(t), fmt.Sprint(buildNames[build], "-", round+1))
-			args := []string{"-ordinary", "-short", "-trial", "-values", values, "-seed", fmt.Sprint(t.seed), "-logs", dir,
-				"-flotilla", [...]string{releaseBuild: s.from, candidateBuild: s.binary}[build], "-from", s.from}
+			args := []string{"-ordinary", "-short", "-trial", "-values", values, "-seed", fmt.Sprint(t.seed),
+				"-logs", dir, "-flotilla", binaries[build], "-from", s.from}
 			results[build], errs[build] = runChild(ctx, dir, args, func() {
 				arrive()
 				prepared.Wait()

@@ -18,6 +18,7 @@ type trial struct {
 	traffic
 	neighbour          *traffic // may be nil
 	memoryLimit        int64    // 0: none
+	uncached           bool     // no cache holds the logs when the readers start
 	volume, tls, mixed bool
 	events             []event // one of them is drawn from the seed
 	seed               uint64
@@ -71,6 +72,7 @@ var dimensions = []dimension{
 	{"position", []value{
 		{name: "live", set: unchanged},
 		{name: "behind", set: func(t *trial) { t.behind = true }},
+		{name: "uncached", set: func(t *trial) { t.behind, t.uncached = true, true }},
 	}},
 	{"log", []value{
 		{name: "new", set: unchanged},
@@ -134,7 +136,7 @@ var situations = []struct {
 		[][2]string{{"client", "size"}, {"client", "log"}},
 	},
 	{ // Only the brokers limit the speed of a replay.
-		"readers=1,pace=fast,prefetch=large,position=behind,size=30KB+500KB+10MB+16MB,event=none",
+		"readers=1,pace=fast,prefetch=large,position=uncached,size=30KB+500KB+10MB+16MB,event=none",
 		[][2]string{{"neighbour", "disk"}, {"neighbour", "rate"}},
 	},
 }

@@ -99,7 +99,7 @@ func (s *soak) prepareTrial(ctx context.Context, flows []*flow) error {
 			return fmt.Errorf("%s: %w", f.name, err)
 		}
 	}
-	if s.trial.behind {
+	if s.trial.uncached {
 		s.logf("emptying the caches")
 		if err := s.restart(ctx, s.members...); err != nil {
 			return err
@@ -108,7 +108,7 @@ func (s *soak) prepareTrial(ctx context.Context, flows []*flow) error {
 	err := errors.Join(eventually(ctx, s.healthy), s.electPreferredLeaders(ctx))
 	for _, i := range s.members {
 		err = errors.Join(err, eventually(ctx, func(ctx context.Context) error { return s.ready(ctx, i) }))
-		if s.trial.behind {
+		if s.trial.uncached {
 			err = errors.Join(err, evictFiles(s.procs.Dir(i)))
 		}
 	}
@@ -233,7 +233,8 @@ func (c *cluster) placeLeaders(ctx context.Context, topic string, partitions int
 		if i < replicas {
 			first = i
 		}
-		targets = append(targets, client.PartitionTarget{TopicPartition: client.TopicPartition{Topic: topic, Partition: i},
+		partition := client.TopicPartition{Topic: topic, Partition: i}
+		targets = append(targets, client.PartitionTarget{TopicPartition: partition,
 			Replicas: []int32{first + 1, (first+1)%replicas + 1, (first+2)%replicas + 1}})
 	}
 	err := eventually(ctx, func(ctx context.Context) error {

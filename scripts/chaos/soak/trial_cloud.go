@@ -57,7 +57,8 @@ func (f *flow) writeSQS(_ int, use func(sender) error) error {
 		acknowledge := map[string]func(){}
 		for i, m := range messages {
 			id := strconv.Itoa(i)
-			in.Entries = append(in.Entries, sqstypes.SendMessageBatchRequestEntry{Id: &id, MessageBody: new(string(m.body))})
+			in.Entries = append(in.Entries,
+				sqstypes.SendMessageBatchRequestEntry{Id: &id, MessageBody: new(string(m.body))})
 			acknowledge[id] = m.acknowledged
 		}
 		out, err := api.SendMessageBatch(f.ctx, in)

@@ -21,7 +21,7 @@ type driver struct {
 	name string
 	// needs returns what the machine lacks for the client. It may be nil.
 	needs func() error
-	// queue says that the readers share the messages. Otherwise each gets all of a backlog of up to backlogMax messages.
+	// queue says that the readers share the messages. Otherwise each gets the whole backlog, of up to backlogMax.
 	queue      bool
 	backlogMax int
 	// kafkaLog says that the client knows partitions, compression, compaction and transactions.
@@ -82,16 +82,19 @@ func (f *flow) deployReaders(start func(reader int) (stop func(), err error)) er
 }
 
 // deployProgram runs all readers in a program, whose last arguments are their number and the seconds of a task. It
-// prints "received READER LABEL ID" for a delivery, and "worked READER" after a task.
+// prints "received READER LABEL ID" for a delivery, and "worked READER" after a task. A deployment stops it before it
+// starts the successor, because not all readers coordinate in a group.
 func (f *flow) deployProgram(argv []string) error {
-	task := f.task
-	return f.deploy(func() (func(), error) {
-		running, err := f.startProgram(append(argv, fmt.Sprint(f.traffic.readers), fmt.Sprint(task.Seconds())), f.handleLine)
-		task = 0 // for the successor
-		if err != nil {
-			return nil, err
+	var running *program
+	return f.deploy(func() (_ func(), err error) {
+		task := f.task
+		if running != nil {
+			running.stop()
+			task = 0
 		}
-		return running.stop, nil
+		counts := []string{fmt.Sprint(f.traffic.readers), fmt.Sprint(task.Seconds())}
+		running, err = f.startProgram(append(argv, counts...), f.handleLine)
+		return func() {}, err
 	})
 }
 

@@ -19,12 +19,12 @@ const (
 	slowTask    = 20 * time.Second
 )
 
-// These bound the data of a flow. Half as much again is written in a burst, and as much at a steady rate.
+// These bound the data of a flow. A burst has half the messages of a backlog, and so has what follows it.
 const (
 	backlogBytes = 200e6
 	// deliveredBytes and deliveriesMax bound the backlog times the number of readers that get all of it.
-	deliveredBytes, deliveriesMax = 600e6, 60_000
-	// A queue's backlog has tasksPerWorker messages for each worker, up to queuedBytesMax, and at most queuedMax in all.
+	deliveredBytes, deliveriesMax = 400e6, 60_000
+	// A queue holds at most queuedMax messages. Up to queuedBytesMax, it has tasksPerWorker for each worker.
 	tasksPerWorker, queuedBytesMax, queuedMax = 3, 360e6, 6000
 	// roundTripsMax bounds the messages of a worker that takes one at a time.
 	roundTripsMax = 50
@@ -43,7 +43,7 @@ type traffic struct {
 	readers       int
 	task          time.Duration // how long each reader works on its first delivery
 	smallPrefetch bool
-	behind        bool      // the readers begin with a backlog that no cache holds
+	behind        bool      // the readers begin with a backlog
 	shape         *logShape // nil: a new log
 }
 

@@ -1,6 +1,6 @@
 package main
 
-// Each reader of a partitioned log is a group of its own, which commits automatically.
+// Each reader of a partitioned log has a group ID of its own, and commits automatically.
 
 import (
 	"context"

@@ -34,7 +34,8 @@ var (
 	logWithAborts = logShape{between: (*flow).abortTransaction}
 	compactedLog  = logShape{
 		settings:      map[string]string{"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0.01"},
-		shortSegments: true, before: (*flow).writeFillers, between: (*flow).writeFewFillers, after: (*flow).awaitCompaction,
+		shortSegments: true, before: (*flow).writeFillers, between: (*flow).writeFewFillers,
+		after: (*flow).awaitCompaction,
 	}
 	tieredLog = logShape{
 		settings:      map[string]string{"remote.storage.enable": "true", "local.retention.bytes": "0"},
@@ -130,7 +131,8 @@ func (f *flow) trim() error {
 			if err != nil {
 				return err
 			}
-			_, err = f.admin.DeleteRecords(ctx, client.TopicPartition{Topic: f.name, Partition: p}, 1+int64(part*float64(end)))
+			start := 1 + int64(part*float64(end))
+			_, err = f.admin.DeleteRecords(ctx, client.TopicPartition{Topic: f.name, Partition: p}, start)
 			return err
 		})
 		if err != nil {

@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	mqtt "github.com/eclipse/paho.mqtt.golang"
@@ -90,7 +89,8 @@ func createSessions(ctx context.Context, f *flow) error {
 }
 
 func (f *flow) writeMQTT(broker int, use func(sender) error) error {
-	return f.mqttProber().connect(f.addrs["mqtt"][broker], "writer", nil, func(open context.Context, c mqtt.Client) error {
+	p := f.mqttProber()
+	return p.connect(f.addrs["mqtt"][broker], "writer", nil, func(open context.Context, c mqtt.Client) error {
 		return use(func(messages []outgoing) error {
 			var tokens []mqtt.Token
 			for _, m := range messages {
@@ -98,7 +98,7 @@ func (f *flow) writeMQTT(broker int, use func(sender) error) error {
 			}
 			for i, token := range tokens {
 				if err := awaitToken(open, token); err != nil {
-					return errors.Join(errors.New("a message was not acknowledged"), err)
+					return fmt.Errorf("a message was not acknowledged: %w", err)
 				}
 				messages[i].acknowledged()
 			}
@@ -108,13 +108,14 @@ func (f *flow) writeMQTT(broker int, use func(sender) error) error {
 }
 
 func (f *flow) readMQTT() error {
+	p := f.mqttProber()
 	for reader := range f.traffic.readers {
 		handle := func(_ mqtt.Client, m mqtt.Message) {
 			f.deliver(reader, m.Payload(), "")
 			f.work(reader)
 		}
 		f.roam("mqtt", 0, func(addr string, stay func() bool) error {
-			return f.mqttProber().connect(addr, fmt.Sprint(reader), handle, func(_ context.Context, c mqtt.Client) error {
+			return p.connect(addr, fmt.Sprint(reader), handle, func(_ context.Context, c mqtt.Client) error {
 				return idleWhile(stay, c.IsConnectionOpen)
 			})
 		})

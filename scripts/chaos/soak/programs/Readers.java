@@ -1,12 +1,12 @@
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.List;
 import java.util.Properties;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 
 /** The readers of a trial. deployProgram in trial_drivers.go describes the last arguments and the output. */
@@ -42,7 +42,9 @@ public class Readers {
         settings.put("group.id", args[0] + "-" + reader);
         settings.put("auto.offset.reset", "earliest");
         var consumer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer());
-        consumer.subscribe(List.of(args[0]));
+        // A group member's heartbeat thread would go on reading the sockets during a task.
+        consumer.assign(consumer.partitionsFor(args[0]).stream()
+                .map(p -> new TopicPartition(p.topic(), p.partition())).toList());
         return consumer;
     }
 

@@ -1,6 +1,6 @@
 """The pika workers of a trial, which do not read their sockets during a task.
 
-The first arguments are the queue, the file of the certificate authority, the prefetch count, and the URL of each broker.
+The first arguments are the queue, the file of the certificate authority, the prefetch count and the brokers' URLs.
 deployProgram in trial_drivers.go describes the last arguments and the output.
 """
 
