@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 )
@@ -74,7 +75,7 @@ func (p pairedRuns) validate() error {
 			}
 		}
 	}
-	if release, candidate := p.figure(string(loss)); release > 0 && candidate > 0 {
+	if math.Min(p.figure(string(loss))) > 0 || math.Min(p.figure(completionFigure)) >= patience.Seconds() {
 		return fmt.Errorf("both builds lose messages, or do not deliver them in time: %s", p)
 	}
 	return nil

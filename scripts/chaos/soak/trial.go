@@ -180,6 +180,9 @@ func (s *soak) runFlows(ctx context.Context, flows []*flow) (time.Duration, erro
 		if err := f.finish(ctx); err != nil && f.lost() == 0 {
 			errs = append(errs, fmt.Errorf("%s: %w", f.name, err))
 		}
+		if f.ledger.acked.Load() == 0 {
+			errs = append(errs, fmt.Errorf("%s: no message was acknowledged", f.name))
+		}
 	}
 	return took, errors.Join(errs...)
 }

@@ -128,7 +128,11 @@ func (f *flow) writeGo(_ int, use func(sender) error) error {
 	if f.compressed {
 		codec = record.Zstd
 	}
-	producer, err := c.NewProducer(client.WithCompression(codec))
+	opts := []client.ProducerOption{client.WithCompression(codec)}
+	if f.size > 1e6 {
+		opts = append(opts, client.WithMaxRecordBytes(largeBatchBytes))
+	}
+	producer, err := c.NewProducer(opts...)
 	if err != nil {
 		return err
 	}
