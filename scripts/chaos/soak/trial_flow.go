@@ -26,8 +26,6 @@ const (
 	deliveredBytes, deliveriesMax = 400e6, 60_000
 	// A queue holds at most queuedMax messages. Up to queuedBytesMax, it has tasksPerWorker for each worker.
 	tasksPerWorker, queuedBytesMax, queuedMax = 3, 360e6, 6000
-	// pacedMin is the least number of messages that may follow a burst.
-	pacedMin = 3
 	// roundTripsMax bounds the messages of a worker that takes one at a time.
 	roundTripsMax = 50
 	// sendBytes and sendMessages bound what a writer has in flight.
@@ -197,7 +195,9 @@ func (f *flow) start() error {
 	f.once(func() error {
 		f.write(f.burstLength(), f.size, 0, f.nextMessage)
 		f.due.Store(int64(f.history() + f.burstLength()))
-		f.write(max(f.backlog()/2, pacedMin), f.size, f.pause, f.nextMessage)
+		for more := true; more; more = f.ledger.acked.Load() == 0 && f.tasks.Err() == nil { // an event can fail them all
+			f.write(max(f.backlog()/2, 1), f.size, f.pause, f.nextMessage)
+		}
 		return nil
 	})
 	return nil
