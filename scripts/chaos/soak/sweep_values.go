@@ -18,7 +18,6 @@ type trial struct {
 	traffic
 	neighbour          *traffic // may be nil
 	memoryLimit        int64    // 0: none
-	uncached           bool     // no cache holds the logs when the readers start
 	volume, tls, mixed bool
 	events             []event // one of them is drawn from the seed
 	seed               uint64

@@ -21,7 +21,8 @@ const (
 
 // These bound the data of a flow. A burst has half the messages of a backlog, and so has what follows it.
 const (
-	backlogBytes = 200e6
+	// An uncached backlog is larger, so that its replay takes long enough to compare.
+	backlogBytes, uncachedBytes = 100e6, 200e6
 	// deliveredBytes and deliveriesMax bound the backlog times the number of readers that get all of it.
 	deliveredBytes, deliveriesMax = 400e6, 60_000
 	// A queue holds at most queuedMax messages. Up to queuedBytesMax, it has tasksPerWorker for each worker.
@@ -44,12 +45,16 @@ type traffic struct {
 	task          time.Duration // how long each reader works on its first delivery
 	smallPrefetch bool
 	behind        bool      // the readers begin with a backlog
+	uncached      bool      // no cache holds the logs when the readers start
 	shape         *logShape // nil: a new log
 }
 
 // backlog returns a number of messages.
 func (t traffic) backlog() int {
 	n := backlogBytes / t.size
+	if t.uncached {
+		n = uncachedBytes / t.size
+	}
 	if t.driver.queue && t.smallPrefetch {
 		n = min(n, roundTripsMax*t.readers)
 	}
