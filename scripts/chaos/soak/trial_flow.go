@@ -249,8 +249,8 @@ func (f *flow) longestWait() time.Duration {
 	return f.wait
 }
 
-// awaitCompletion returns the time from the first delivery until all readers have the history and the burst, without
-// the time of a task. It also waits for the end of the first task.
+// awaitCompletion returns the time until all readers have the history and the burst, without the time of a task. It
+// also waits for a first delivery, and for the end of its task.
 func (f *flow) awaitCompletion() time.Duration {
 	const pollPause = 50 * time.Millisecond
 	for time.Since(f.began) < patience && measure.Pause(f.ctx, pollPause) == nil {
@@ -258,7 +258,7 @@ func (f *flow) awaitCompletion() time.Duration {
 		first := f.firstDelivery
 		f.mu.Unlock()
 		if due := int(f.due.Load()); due >= 0 && !first.IsZero() && time.Since(first) > f.task && f.delivered(due) {
-			return time.Since(first) - f.task
+			return max(time.Since(f.began)-f.task, 0)
 		}
 	}
 	return patience
