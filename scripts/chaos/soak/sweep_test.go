@@ -87,7 +87,7 @@ func TestCompareBuilds(t *testing.T) {
 		"worse under any load": {cpuFigure, []float64{2, 20, 2, 9, 2}, []float64{6, 30, 6, 20, 6}, "worse"},
 		"a failed run":         {cpuFigure, []float64{1}, []float64{failed}, "error"},
 		"a failed repetition":  {cpuFigure, []float64{1, 1}, []float64{9, failed}, "error"},
-		"unfinished on both":   {completionFigure, []float64{patience.Seconds()}, []float64{patience.Seconds()}, "error"},
+		"unfinished on both":   {completionFigure, []float64{1000}, []float64{1000}, "error"},
 		"losses on both":       {string(loss), []float64{3}, []float64{3}, "error"},
 	} {
 		ran := 0

@@ -19,7 +19,7 @@ const (
 	slowTask    = 20 * time.Second
 )
 
-// These bound the data of a flow. A burst has half the messages of a backlog, and so has what follows it.
+// These bound the data of a flow.
 const (
 	// An uncached backlog is larger, so that its replay takes long enough to compare.
 	backlogBytes, uncachedBytes = 100e6, 200e6
@@ -79,6 +79,14 @@ func (t traffic) history() int {
 func (t traffic) burstLength() int {
 	if !t.burst {
 		return 0
+	}
+	return max(t.backlog()/2, 1)
+}
+
+// pacedLength returns the most messages that follow the burst. They cost less if nobody reads them.
+func (t traffic) pacedLength() int {
+	if t.readers == 0 {
+		return 2 * t.backlog()
 	}
 	return max(t.backlog()/2, 1)
 }
@@ -200,8 +208,9 @@ func (f *flow) start() error {
 	f.once(func() error {
 		f.write(f.burstLength(), f.size, 0, f.nextMessage)
 		f.due.Store(int64(f.history() + f.burstLength()))
-		for more := true; more; more = f.ledger.acked.Load() == 0 && f.tasks.Err() == nil { // an event can fail them all
-			f.write(max(f.backlog()/2, 1), f.size, f.pause, f.nextMessage)
+		f.write(f.pacedLength(), f.size, f.pause, f.nextMessage)
+		for f.ledger.acked.Load() == 0 && f.tasks.Err() == nil { // an event has failed them all
+			f.write(1, f.size, f.pause, f.nextMessage)
 		}
 		return nil
 	})
