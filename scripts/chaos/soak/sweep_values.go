@@ -129,13 +129,13 @@ var situations = []struct {
 	values  string
 	crossed [][2]string
 }{
-	{ // Readers hold more than the brokers can buffer.
-		"readers=12+60,pace=slow,prefetch=large,position=behind,size=30KB+500KB+10MB+16MB,memory=512MiB+1GiB," +
+	{ // Readers hold more than the brokers can buffer. With less memory, every build has to disconnect some.
+		"readers=12+60,pace=slow,prefetch=large,position=behind,size=30KB+500KB+10MB+16MB,memory=1GiB," +
 			"event=none+network+stall",
 		[][2]string{{"client", "size"}, {"client", "log"}},
 	},
 	{ // Only the brokers limit the speed of a replay.
-		"readers=1,pace=fast,prefetch=large,position=uncached,size=30KB+500KB+10MB+16MB,event=none",
+		"readers=1,pace=fast,prefetch=large,position=uncached,size=30KB+500KB+10MB+16MB,compression=none,event=none",
 		[][2]string{{"neighbour", "disk"}, {"neighbour", "rate"}},
 	},
 }
