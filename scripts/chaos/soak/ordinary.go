@@ -132,7 +132,7 @@ func (s *soak) playOrdinary(ctx context.Context, o options) error {
 	for _, w := range s.workloads {
 		s.outcome[w.name] = w.assess(periods)
 	}
-	s.outcome.printFindings(os.Stdout, o.events)
+	s.outcome.printFindings(os.Stdout)
 	return errors.Join(err, printTotals(os.Stdout, s.outcome), s.outcome.check())
 }
 

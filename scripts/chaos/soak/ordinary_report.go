@@ -43,7 +43,7 @@ func (o outcome) coveredBy(r rule) (lines string) {
 }
 
 // printFindings prints what the rules have covered.
-func (o outcome) printFindings(out io.Writer, _ []string) {
+func (o outcome) printFindings(out io.Writer) {
 	for _, r := range unavoidable {
 		if lines := o.coveredBy(r); lines != "" {
 			_, _ = fmt.Fprintf(out, "\nUnavoidable: %s\n%s", r.reason, lines)
