@@ -129,6 +129,7 @@ fmt: check-go ## Format all Go files
 
 vet: check-go ## Run go vet
 	$(GO) vet $(PKGS)
+	$(GO) vet -tags buggify ./broker
 
 # With Go's defaults, staticcheck spends much of its time collecting garbage.
 LINTER = bin/$(notdir $(STATICCHECK))/staticcheck
@@ -142,6 +143,7 @@ $(LINTER): | check-go
 
 lint: linter ## Run staticcheck
 	$(LINT) $(PKGS)
+	$(LINT) -tags buggify ./broker
 
 lint-nested: linter ## Check the nested modules with go mod tidy, go vet and staticcheck
 	@for m in $$(git ls-files -co --exclude-standard '*/go.mod' ':!*/testdata/*'); do \
@@ -270,18 +272,20 @@ replay: bin/replay/flotilla ## Compare with the recorded answers of the real ser
 	$(DIFFERENTIAL) -p $(REPLAY_JOBS) -timeout $(TEST_TIMEOUT) $(SERVERS:%=./%) -flotilla '$(CURDIR)/$<' -report '$(REPLAY_REPORT)' $(ARGS); \
 		status=$$?; cat '$(REPLAY_REPORT)'; exit $$status
 
+# Some of these applications kill brokers, which would fail the calls that a switch has relayed through them.
 applications: bin/replay/flotilla ## Run the same Kafka applications against Kafka and Flotilla; SEEDS=300, SEED=, ARGS=-update (needs Java, Maven, Python, Node.js and Cargo)
 	./scripts/conformance/kafka/setup java-driver python js rust-driver
 	./scripts/conformance/differential/setup '$(SERVERS_DIR)' kafka
-	$(DIFFERENTIAL) -timeout 0 -v ./applications -flotilla '$(CURDIR)/$<' -packages '$(SERVERS_DIR)' -real -shrink 0 -seeds $(SEEDS) $(if $(SEED),-seed $(SEED)) $(ARGS)
+	BUGGIFY_SEED=off $(DIFFERENTIAL) -timeout 0 -v ./applications -flotilla '$(CURDIR)/$<' -packages '$(SERVERS_DIR)' -real -shrink 0 -seeds $(SEEDS) $(if $(SEED),-seed $(SEED)) $(ARGS)
 
 applications-short: bin/replay/flotilla ## Compare Kafka applications with Kafka's recorded answers (needs Java, Maven, Python and Node.js)
 	./scripts/conformance/kafka/setup java-driver python js
 	$(DIFFERENTIAL) ./applications -flotilla '$(CURDIR)/$<' $(ARGS)
 
-# Without profile-guided optimisation, this binary is linked from the packages that the tests have compiled.
+# Without profile-guided optimisation, this binary is linked from the packages that the tests have compiled. Its tag
+# makes rare paths run at random.
 bin/replay/flotilla: check-go
-	$(GO) build -pgo=off -ldflags '-s -w' -o $@ ./cmd/flotilla
+	$(GO) build -pgo=off -tags buggify -ldflags '-s -w' -o $@ ./cmd/flotilla
 
 conformance-kafka: build ## Test with Kafka clients in five languages (installed into CONFORMANCE_CACHE)
 	./scripts/conformance/kafka/setup
