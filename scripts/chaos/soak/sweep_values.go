@@ -129,9 +129,9 @@ var situations = []struct {
 	values  string
 	crossed [][2]string
 }{
-	{ // Readers hold more than the brokers can buffer. With less memory, every build has to disconnect some.
-		"readers=12+60,pace=slow,prefetch=large,position=behind,size=30KB+500KB+10MB+16MB,memory=1GiB," +
-			"event=none+network+stall",
+	{ // Readers hold more than the brokers can buffer. Under more pressure, all builds fail and none differs.
+		"readers=12,pace=slow,prefetch=large,position=behind,size=30KB+500KB+10MB+16MB,memory=1GiB," +
+			"rate=rare+steady,neighbour=none+trickle,event=none",
 		[][2]string{{"client", "size"}, {"client", "log"}},
 	},
 	{ // Only the brokers limit the speed of a replay.
