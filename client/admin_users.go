@@ -45,33 +45,41 @@ func (a *Admin) listUsers(ctx context.Context, names ...string) (*pb.ListUsersRe
 }
 
 // SetPassword creates a user, or gives it another password. The brokers do not learn the password, only what it can
-// be checked with. A new password keeps the user's salts, so that SCRAM clients with the former one delay no others.
+// be checked with. A new password keeps the salts that an earlier call has set, so that SCRAM clients with the former
+// one delay no others.
 func (a *Admin) SetPassword(ctx context.Context, name, password string) error {
 	if password == "" {
 		return errEmptyPassword
 	}
-	set, _, err := deriveCredentials(password)
+	set, err := scram.DeriveLasting(password)
 	if err != nil {
 		return err
 	}
-	sameSalt, err := scram.DeriveWithSalts(password, a.saltsOf(ctx, name))
+	salts, err := a.saltsOf(ctx, name)
 	if err != nil {
 		return err
 	}
-	return a.alterUser(ctx, &pb.AlterUserRequest{Name: name, Set: set, SameSalt: toCredentials(sameSalt)})
+	sameSalt, err := scram.DeriveWithSalts(password, salts)
+	if err != nil {
+		return err
+	}
+	return a.alterUser(ctx, &pb.AlterUserRequest{Name: name, Set: toCredentials(set), SameSalt: toCredentials(sameSalt)})
 }
 
 var errEmptyPassword = errors.New("client: an empty password")
 
-// saltsOf returns none if the user cannot be described, because a password can be set without them.
-func (a *Admin) saltsOf(ctx context.Context, name string) map[string][]byte {
-	r, _ := a.listUsers(ctx, name)
+// saltsOf returns none if a broker refuses to describe the user, because a password can be set without them.
+func (a *Admin) saltsOf(ctx context.Context, name string) (map[string][]byte, error) {
+	r, err := a.listUsers(ctx, name)
+	if IsRetriable(err) {
+		return nil, err
+	}
 	for _, u := range r.GetUsers() {
 		if u.Name == name {
-			return u.Salts
+			return u.Salts, nil
 		}
 	}
-	return nil
+	return nil, nil
 }
 
 // SetPasswordAndKey is SetPassword. It returns the user's secret key, with which SDKs of AWS sign requests. It is made

@@ -6,6 +6,7 @@ import (
 	"math/big"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/proto/scram"
 )
 
 // Kafka's tools make credentials with 4,096 iterations, and with a salt of 130 bits written in base 36.
@@ -26,7 +27,10 @@ func (a *Authenticator) fake(name string, m api.Mechanism) Credential {
 	}
 	sum := derive(string(m))
 	c := Credential{Iterations: iterations, Salt: sum[:16], StoredKey: a.secret, ServerKey: a.secret}
-	if derive("tool")[0]&1 == 1 {
+	switch tool := derive("tool")[0]; {
+	case tool&3 == 2:
+		c.Salt = sum[:scram.LastingSaltBytes]
+	case tool&1 == 1:
 		number := new(big.Int).SetBytes(sum)
 		number.Rsh(number, 8*sha256.Size-kafkaSaltBits)
 		c.Iterations, c.Salt = kafkaIterations, number.Append(nil, kafkaSaltBase)

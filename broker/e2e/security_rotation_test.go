@@ -30,6 +30,7 @@ func TestFormerPasswordLocksNobodyOut(t *testing.T) {
 		defer cl.Close()
 		return cl.Ping(ctx)
 	}
+	s.must(s.admin.SetPassword(ctx, "ada", adaPassword))
 	s.must(s.admin.SetPassword(ctx, "ada", "another"))
 	var old sync.WaitGroup
 	for range 32 {
@@ -51,10 +52,14 @@ func TestSettingAPasswordAgainReplacesItsSalt(t *testing.T) {
 		s.must(err)
 		return users[0].Salts[api.ScramSHA512]
 	}
+	if salt() != nil {
+		t.Error("the salt of a secret key is offered for another password")
+	}
+	s.must(s.admin.SetPassword(t.Context(), "ada", adaPassword))
 	before := salt()
 	s.must(s.admin.SetPassword(t.Context(), "ada", adaPassword))
 	if bytes.Equal(salt(), before) {
-		t.Error("the salt has stayed, and with it the sessions and the secret key")
+		t.Error("the salt has stayed, and with it the sessions")
 	}
 
 	before = salt()
@@ -64,6 +69,6 @@ func TestSettingAPasswordAgainReplacesItsSalt(t *testing.T) {
 	}
 	s.must(s.admin.SetPassword(t.Context(), "ada", adaPassword))
 	if bytes.Equal(salt(), before) {
-		t.Error("the former password has its salt again, and with it its secret key")
+		t.Error("the former password has its salt again, and with it its sessions")
 	}
 }

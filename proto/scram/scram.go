@@ -17,6 +17,10 @@ const (
 
 const iterations, saltBytes = 8192, 16
 
+// LastingSaltBytes is the length that marks a salt which may outlast its password. No secret key is issued for such
+// a salt, because a return to the password would make a revoked key valid again.
+const LastingSaltBytes = saltBytes + 1
+
 // Credential has Hi(password, Salt, Iterations) as its SaltedPassword.
 type Credential struct {
 	Mechanism            string
@@ -26,11 +30,17 @@ type Credential struct {
 
 // Derive returns a credential with a new salt for each mechanism. It returns none for an empty password.
 func Derive(password string) ([]Credential, error) {
-	return DeriveWithSalts(password, map[string][]byte{SHA256: newSalt(), SHA512: newSalt()})
+	return DeriveWithSalts(password, map[string][]byte{SHA256: newSalt(saltBytes), SHA512: newSalt(saltBytes)})
 }
 
-func newSalt() []byte {
-	salt := make([]byte, saltBytes)
+// DeriveLasting is Derive with salts that later passwords may keep.
+func DeriveLasting(password string) ([]Credential, error) {
+	salts := map[string][]byte{SHA256: newSalt(LastingSaltBytes), SHA512: newSalt(LastingSaltBytes)}
+	return DeriveWithSalts(password, salts)
+}
+
+func newSalt(bytes int) []byte {
+	salt := make([]byte, bytes)
 	_, _ = rand.Read(salt) // it never fails
 	return salt
 }

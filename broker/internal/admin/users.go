@@ -11,9 +11,9 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/auth"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
-	"github.com/flotilla-log/flotilla/broker/internal/mq/importedhash"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/account"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/proto/scram"
 )
 
 // Credential is how package auth finds what passwords are checked with. A credential with SetByTag does not count while
@@ -58,7 +58,7 @@ func (ad *Admin) DescribeUsers(ctx context.Context, names []string) ([]api.User,
 		d := api.User{Name: name, Iterations: map[api.Mechanism]int{}, Salts: map[api.Mechanism][]byte{}}
 		for m, c := range u.Credentials {
 			d.Iterations[m] = c.Iterations
-			if !importedhash.Is(c.Salt) {
+			if len(c.Salt) == scram.LastingSaltBytes {
 				d.Salts[m] = c.Salt
 			}
 		}
@@ -91,8 +91,7 @@ func (ad *Admin) AlterUser(ctx context.Context, req api.AlterUserRequest) error 
 }
 
 // keepSalts puts the credentials of req.SameSalt into set. A password that is set again gets the new salt, because
-// setting it must end the user's sessions and replace the secret key. So does a former password, whose secret key and
-// sessions would otherwise be valid again.
+// setting it must end the user's sessions. So does a former password, whose sessions would otherwise be valid again.
 func (ad *Admin) keepSalts(
 	ctx context.Context, req api.AlterUserRequest, set map[api.Mechanism]metadata.Credential,
 ) error {
@@ -109,7 +108,7 @@ func (ad *Admin) keepSalts(
 		current, next := u.Credentials[m], offered[m]
 		hashedAlike := bytes.Equal(current.Salt, next.Salt) && current.Iterations == next.Iterations
 		usedBefore := bytes.Equal(current.StoredKey, next.StoredKey) || ad.cfg.Retired(req.Name, m, next.StoredKey)
-		if hashedAlike && !usedBefore {
+		if hashedAlike && !usedBefore && len(next.Salt) == scram.LastingSaltBytes {
 			set[m] = next
 		}
 	}

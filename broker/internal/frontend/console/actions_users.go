@@ -44,7 +44,7 @@ func (f form) credentials() ([]api.NewCredential, error) {
 	if f["password"] != f["password-again"] {
 		return nil, api.Errorf(api.CodeInvalidRequest, "the two passwords differ")
 	}
-	derived, err := scram.Derive(f["password"])
+	derived, err := scram.DeriveLasting(f["password"])
 	return newCredentials(derived), err
 }
 
