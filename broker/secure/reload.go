@@ -3,6 +3,8 @@ package secure
 import (
 	"bytes"
 	"crypto/x509"
+	"encoding/asn1"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,8 +12,8 @@ import (
 )
 
 var (
-	errCutOff      = errors.New("it ends inside a PEM block, and lacks a CA that is in use")
-	errOtherGossip = errors.New("it has none of the keys that the brokers use: restore the current key, " +
+	errCorruptBlock = errors.New("it has a corrupt or cut-off PEM block, and lacks a CA that is in use")
+	errOtherGossip  = errors.New("it has none of the keys that the brokers use: restore the current key, " +
 		"and rotate it in steps")
 	errOtherCluster = errors.New("the CA and the gossip key both belong to another cluster")
 )
@@ -69,21 +71,28 @@ func (r *reload) read() {
 	r.refused[GossipFile] = r.next.readGossip(r.dir)
 }
 
-// checkBundle refuses a half-written ca.crt. A block that cannot be parsed is no reason to refuse one: a company's
-// bundle may have roots that Go does not support, and the file must still be able to remove a CA.
+// checkBundle refuses a ca.crt that loses a CA through corruption. A whole certificate that cannot be parsed is not corrupt:
+// a company's bundle may have roots that Go does not support, and the file must still be able to remove a CA.
 func (r *reload) checkBundle() {
-	if !isCutOff(r.next.bundle) || isCutOff(r.old.bundle) {
+	if corruptBlocks(r.next.bundle) <= corruptBlocks(r.old.bundle) {
 		return
 	}
 	kept := r.next.authorities()
 	isLost := func(ca *x509.Certificate) bool { return !slices.ContainsFunc(kept, ca.Equal) }
 	if slices.ContainsFunc(r.old.authorities(), isLost) {
-		r.refuseCAs(errCutOff)
+		r.refuseCAs(errCorruptBlock)
 	}
 }
 
-func isCutOff(bundle []byte) bool {
-	return bytes.LastIndex(bundle, []byte("\n-----BEGIN")) > bytes.LastIndex(bundle, []byte("-----END"))
+// corruptBlocks counts the PEM blocks that begin, but do not hold a whole DER value.
+func corruptBlocks(bundle []byte) int {
+	corrupt := bytes.Count(append([]byte("\n"), bundle...), []byte("\n-----BEGIN"))
+	for block, rest := pem.Decode(bundle); block != nil; block, rest = pem.Decode(rest) {
+		if _, err := asn1.Unmarshal(block.Bytes, new(asn1.RawValue)); err == nil {
+			corrupt--
+		}
+	}
+	return corrupt
 }
 
 // refuseCAs, like refusePair, has no effect on a file that is in use already.

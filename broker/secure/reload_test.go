@@ -320,7 +320,8 @@ func TestSingleBrokerNeedsNoCertificateForPeers(t *testing.T) {
 func TestUnusableBlockDoesNotKeepARemovedCA(t *testing.T) {
 	ca, leaving := sign(t, nil, asCA), sign(t, nil, asCA)
 	own, removed := bundleOf(ca)[CAFile], bundleOf(leaving)[CAFile]
-	unparsable, cutOff := string(encodeCert(ca.Raw[:100])), removed[:100]
+	unparsable, cutOff := string(encodeCert([]byte{0x30, 3, 2, 1, 0})), removed[:100]
+	lineMissing := string(encodeCert(leaving.Raw[:len(leaving.Raw)-48]))
 	for name, c := range map[string]struct {
 		old, next string
 		refused   bool
@@ -328,7 +329,9 @@ func TestUnusableBlockDoesNotKeepARemovedCA(t *testing.T) {
 		"the block stays":          {old: own + unparsable + removed, next: own + unparsable},
 		"the block is new":         {old: own + removed, next: own + unparsable},
 		"the CA is commented out":  {old: own + removed, next: own + "#" + strings.ReplaceAll(removed, "\n", "\n#")},
-		"the CA is partly deleted": {old: removed + own, next: cutOff + "\n" + own},
+		"the CA is partly deleted": {old: removed + own, next: cutOff + "\n" + own, refused: true},
+		"a line is missing":        {old: own + removed, next: own + lineMissing, refused: true},
+		"the last line is cut":     {old: own + removed, next: own + removed[:len(removed)-8], refused: true},
 		"both files are cut off":   {old: own + removed + cutOff, next: own + cutOff},
 		"the file is half-written": {old: own + removed, next: own + cutOff, refused: true},
 	} {
