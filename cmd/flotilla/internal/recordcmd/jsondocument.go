@@ -105,7 +105,7 @@ func (d *jsonDocument) next() (piece, error) {
 		return piece{}, err
 	}
 	if _, isSyntax := errors.AsType[*json.SyntaxError](err); isSyntax {
-		err = fmt.Errorf("%w: %w", errNotJSON, err)
+		err = d.syntaxError(err)
 	}
 	if err != nil {
 		return piece{}, fmt.Errorf("line %d: %w", d.lines.number, err)
@@ -113,6 +113,14 @@ func (d *jsonDocument) next() (piece, error) {
 	line := d.lines.number - bytes.Count(raw, []byte("\n"))
 	_, d.followed = d.peek(",]")
 	return piece{text: raw, line: line, more: d.followed && line == d.lines.number}, nil
+}
+
+// syntaxError takes an error at the very end of an input without a final newline for a cut.
+func (d *jsonDocument) syntaxError(err error) error {
+	if d.lines.atOpenEnd() && strings.Contains(err.Error(), `'\n'`) {
+		err = errCutOff
+	}
+	return fmt.Errorf("%w: %w", errNotJSON, err)
 }
 
 // seekValue steps over the brackets of top-level arrays.

@@ -66,6 +66,10 @@ var piecesByInput = map[string]string{
 	"\n[\ntext\n]\n":         "! 1: 2:[ 3:text 4:] ",
 	"{\"a\":1,\n{\"a\":2}\n": `! 1:{"a":1, 2:{"a":2} `,
 	"{":                      "! 1:{ ",
+
+	"[\n1,\n\"a": "2:1 line 3: invalid JSON: the input ends inside a value",
+	"{\n}\n{\n":  "1:{} line 3: invalid JSON: the input ends inside a value",
+	"[0]\n{\n" + strings.Repeat(" ", 99) + "\n\n\n\n": "1:[0] 2:{ 3:" + strings.Repeat(" ", 99) + " 4: 5: 6: ",
 }
 
 func TestPieces(t *testing.T) {
@@ -133,6 +137,7 @@ func TestPiecesOfAnOpenPipe(t *testing.T) {
 	for _, steps := range [][]string{
 		{"\n", "1: ", "{\n", "2:{ "},
 		{"{}\n", "1:{} ", "{\n", "", "}\n", "2:{} ", "{\n}\n", "4:{} "},
+		{"[0]\n", "1:[0] ", "[\n1\n]\n", "2:[ 3:1 4:] "},
 		{"[\n{},\n", "2:{} ", "{}]\n", "3:{} "},
 		{"[\nx\n", "! 1:[ 2:x "},
 		{"{\n}\n", "1:{} ", "\n[2026-01-31] up\n[\n]\n", "! 3: 4:[2026-01-31] up 5:[ 6:] "},
@@ -182,8 +187,8 @@ func isJSONSequence(text string) bool {
 	}
 }
 
-// FuzzPieces checks that a file keeps its lines unless all of it is JSON, that a value in an array comes out whole,
-// and that a stream which was taken for JSON keeps the lines from its first text on.
+// FuzzPieces checks that a file keeps its lines unless all of it is JSON, whole or cut off, that a value in an
+// array comes out whole, and that a stream which was taken for JSON keeps the lines from its first text on.
 func FuzzPieces(f *testing.F) {
 	for input := range piecesByInput {
 		f.Add(input)
@@ -208,7 +213,7 @@ func checkPieces(t *testing.T, input string) {
 		return
 	}
 	got := strings.Replace(piecesOf(input, fileOptions("", input)), "! ", "", 1)
-	if got != lines && !isJSONSequence(input) {
+	if got != lines && !isJSONSequence(input) && !strings.HasSuffix(got, errCutOff.Error()) {
 		t.Errorf("the file gives %q, want %q", got, lines)
 	}
 	stream := input + "\ntext\n" + input + "\n"

@@ -17,7 +17,7 @@ type jsonReader struct {
 
 	document    *jsonDocument // nil between documents
 	hadDocument bool
-	hadValue    bool // next has returned a value of a document
+	hadValue    bool // a value of a document has been read
 }
 
 // next returns a piece that the caller may keep, with the errors of a lineReader.
@@ -27,7 +27,6 @@ func (j *jsonReader) next() (piece, error) {
 		p.text = bytes.Clone(p.text)
 		return p, err
 	}
-	j.hadValue = true
 	var compact bytes.Buffer
 	err = json.Compact(&compact, p.text)
 	p.text = compact.Bytes()
@@ -50,6 +49,7 @@ func (j *jsonReader) read() (piece, error) {
 		if j.document != nil {
 			p, err := j.document.next()
 			if err == nil {
+				j.hadValue = true
 				j.release(j.document.followed)
 			}
 			if err != io.EOF {

@@ -21,6 +21,7 @@ type lookahead struct {
 	released int       // the number of the line before held
 	failure  *lineRead // the error that followed held
 	failed   bool      // next has returned that error
+	openEnd  int       // the number of the input's last line, once that is read, if it lacks its newline
 
 	limited  bool            // next stops at lookaheadBytesMax
 	deadline <-chan struct{} // next stops waiting when it is closed; nil: never
@@ -32,6 +33,7 @@ type lineRead struct {
 	line   []byte
 	number int
 	err    error
+	open   bool // the line lacks its newline
 }
 
 // next is that of a lineReader, but repeats an error until that is released.
@@ -43,6 +45,9 @@ func (l *lookahead) next() ([]byte, error) {
 			return nil, read.err
 		case read.err == nil:
 			l.held = append(append(l.held, read.line...), '\n')
+			if read.open {
+				l.openEnd = read.number
+			}
 		default:
 			l.failure = new(read)
 		}
@@ -79,8 +84,10 @@ func (l *lookahead) read() lineRead {
 
 func readLine(lines *lineReader) lineRead {
 	line, err := lines.next()
-	return lineRead{line, lines.number, err}
+	return lineRead{line, lines.number, err, !bytes.HasSuffix(lines.buf, []byte("\n"))}
 }
+
+func (l *lookahead) atOpenEnd() bool { return l.number == l.openEnd }
 
 func (l *lookahead) isFull() bool { return len(l.held) > lookaheadBytesMax }
 

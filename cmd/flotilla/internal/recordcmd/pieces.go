@@ -43,6 +43,7 @@ type pieceReader struct {
 
 	isJSONFile bool // by its name
 	undecided  bool
+	isLog      bool        // a line has held a whole object or array, which an indenting program would have split
 	warned     bool        // that the input only begins like JSON
 	json       *jsonReader // nil while lines are read
 }
@@ -103,6 +104,9 @@ func (r *pieceReader) read() (piece, error) {
 		}
 		return r.read()
 	}
+	if r.undecided && !r.isLog {
+		r.isLog = compactValue.Match(line)
+	}
 	p := piece{text: bytes.Clone(line), line: r.lines.number}
 	r.lines.release()
 	return p, err
@@ -131,17 +135,21 @@ func (r *pieceReader) readJSON() (piece, error) {
 func (r *pieceReader) decide() error {
 	r.undecided = false
 	atStart := r.lines.released == 0
-	first, spansLines, err := r.lookAhead()
+	first, probe, err := r.lookAhead()
+	spansLines := probe.hadDocument
 	isUnfinished := errors.Is(err, errLookaheadLimit) || errors.Is(err, errLineTooLong)
 	if spansLines && isUnfinished && r.options.regular != nil {
 		err, isUnfinished = r.checkFile(), false
 	}
 	claimsJSON := r.isJSONFile && atStart
 	switch {
+	case r.isLog && (isUnfinished || errors.Is(err, errValueTooLong)):
 	case spansLines && (isUnfinished || err == io.EOF):
 		r.json = &jsonReader{lines: &r.lines}
 	case spansLines && !errors.Is(err, errNotJSON):
 		return err
+	case !r.isLog && probe.hadValue && errors.Is(err, errCutOff) && !claimsJSON: // it fails after its whole values
+		r.json = &jsonReader{lines: &r.lines}
 	case !errors.Is(err, errNotJSON):
 	case claimsJSON && onlyBrackets.Match(first):
 		return fmt.Errorf("%w; correct the file or, %s", err, useLines)
@@ -155,12 +163,13 @@ func (r *pieceReader) decide() error {
 var (
 	// preamble matches what people leave above JSON: a blank line, a comment or a Markdown fence.
 	preamble     = regexp.MustCompile("^($|//|/\\*|```)")
+	compactValue = regexp.MustCompile(`^\s*[\[{]\s*[^\s\]}]`)
 	onlyBrackets = regexp.MustCompile(`^[\[{ ]+$`)
 )
 
-// lookAhead returns the first unreleased line that is no preamble, whether a value spans lines, and the error at which
-// the JSON ends. It leaves those lines unread.
-func (r *pieceReader) lookAhead() (first []byte, spansLines bool, _ error) {
+// lookAhead returns the first unreleased line that is no preamble, the reader that has tried the lines, and the error
+// at which the JSON ends. It leaves those lines unread.
+func (r *pieceReader) lookAhead() (first []byte, probe jsonReader, _ error) {
 	l := &r.lines
 	l.limited = true
 	if r.options.regular == nil {
@@ -177,11 +186,11 @@ func (r *pieceReader) lookAhead() (first []byte, spansLines bool, _ error) {
 		first = bytes.Clone(trimBlank(line))
 	}
 	l.rewind()
-	probe := jsonReader{lines: l, keepsLines: true}
+	probe = jsonReader{lines: l, keepsLines: true}
 	err := probe.check()
 	l.rewind()
 	l.limited, l.deadline = false, nil
-	return first, probe.hadDocument, err
+	return first, probe, err
 }
 
 // checkFile reads a regular file once more, and returns io.EOF if all of it is JSON.
