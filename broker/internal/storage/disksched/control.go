@@ -158,6 +158,11 @@ func (c *control) observeQuiet(r round) {
 	c.late = lateRounds{}
 }
 
+// probeExpired reports whether a probe has waited too long for a commit to end, such as one on a failing disk.
+func (c *control) probeExpired(now time.Time) bool {
+	return c.probe != nil && now.Sub(c.probe.began) > throttleLasts
+}
+
 // observeIdle ends the throttle and the probe, because there are no commits to protect or to measure.
 func (c *control) observeIdle(now time.Time) {
 	if c.probe != nil {

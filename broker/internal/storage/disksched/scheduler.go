@@ -220,7 +220,7 @@ func (s *Scheduler) advance() time.Time {
 	now := time.Now()
 	passed, overdue := now.Sub(s.credited), time.Duration(0)
 	s.credited = now
-	if s.idle(now) {
+	if s.idle(now) || s.control.probeExpired(now) {
 		s.control.observeIdle(now)
 		s.beginRound(now)
 	}
