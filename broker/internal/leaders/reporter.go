@@ -11,6 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/partition/transport/election"
 )
 
 // Metadata is the part of *metadata.Node that a Reporter uses.
@@ -46,8 +47,6 @@ const (
 	// promptMax is up to how many reports the leader of a new partition is reported at once: whoever has created it
 	// waits for that.
 	promptMax = 8
-	// firstTerm is the term of a new partition's first leader, unless an election has failed.
-	firstTerm = 2
 )
 
 // NewReporter returns a Reporter that gives up a command after the timeout.
@@ -129,7 +128,7 @@ func (r *Reporter) prompt() bool {
 		return false
 	}
 	for _, p := range r.pending {
-		if p.Voters == nil && p.Epoch <= firstTerm {
+		if p.Voters == nil && p.Epoch <= election.FirstTerm {
 			return true
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/partition/transport/election"
 )
 
 type countingMetadata struct{ reports atomic.Int64 }
@@ -34,16 +35,16 @@ func TestOnlyAFewNewLeadersAreReportedAtOnce(t *testing.T) {
 				t.Fatalf("%d reports after that of partition %d, want %d", got, partition, want)
 			}
 		}
-		post(0, firstTerm, 1)
-		post(1, firstTerm+1, 1)
-		post(2, firstTerm, 3)
+		post(0, election.FirstTerm, 1)
+		post(1, election.FirstTerm+1, 1)
+		post(2, election.FirstTerm, 3)
 		for p := range int32(promptMax) {
-			post(10+p, firstTerm+1, 3)
+			post(10+p, election.FirstTerm+1, 3)
 		}
-		post(3, firstTerm, 3)
+		post(3, election.FirstTerm, 3)
 		<-time.After(2 * reportDelay)
-		post(4, firstTerm, 4+promptMax) // the last command was large
+		post(4, election.FirstTerm, 4+promptMax) // the last command was large
 		<-time.After(2 * reportDelay)
-		post(5, firstTerm, 6+promptMax)
+		post(5, election.FirstTerm, 6+promptMax)
 	})
 }

@@ -185,3 +185,6 @@ func (e *Elector) Stuck() uint64 {
 	}
 	return 0
 }
+
+// FirstTerm is the term of a new group's first leader, unless an election has failed.
+const FirstTerm = 2

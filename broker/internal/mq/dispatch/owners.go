@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/partition/transport/election"
 )
 
 // An exclusive, single active or sole consumer owns its queue. A broker that is cut off tells its clients some time
@@ -16,9 +17,9 @@ func (h *home) keeps(m *member) bool {
 	return owns && h.d.cfg.Directory.Lingers(m.info.Owner.Broker)
 }
 
-// skipClaims notes that a new home goes on without the claims of a broker.
+// skipClaims notes that a new home goes on without the claims of a broker. A queue's first leader inherits none.
 func (h *home) skipClaims(id api.BrokerID) {
-	if h.d.cfg.Directory.Lingers(id) {
+	if h.term > election.FirstTerm && h.d.cfg.Directory.Lingers(id) {
 		h.lingering = append(h.lingering, id)
 	}
 }

@@ -196,10 +196,12 @@ func (f *Follower) keepLease(v *view) (stop func()) {
 // apply updates the copy, and then the view.
 func (f *Follower) apply(u update, changes []Change, sent time.Time) *view {
 	next := *f.view.Load()
-	next.version, next.epochs = u.version, maps.Clone(next.epochs)
-	for _, c := range changes {
-		f.reserve(c)
+	if next.version > 0 { // the first update is the history, whose leases may have ended long ago
+		for _, c := range changes {
+			f.reserve(c)
+		}
 	}
+	next.version, next.epochs = u.version, maps.Clone(next.epochs)
 	next.bytes += f.changeEntries(changes)
 	for _, c := range changes {
 		f.shares.apply(c)

@@ -29,6 +29,9 @@ func (l *leader) predecessorMayLead() bool {
 	if p == nil || age >= election.SlowLease {
 		return false
 	}
+	if term, err := l.log.Serving(); err == nil && term <= election.FirstTerm {
+		return false
+	}
 	for _, r := range p.Replicas {
 		if age < l.service.leadsOnFor(r.Broker) {
 			return true
