@@ -71,7 +71,7 @@ func (r *reload) read() {
 	r.refused[GossipFile] = r.next.readGossip(r.dir)
 }
 
-// checkBundle refuses a ca.crt that loses a CA through corruption. A whole certificate that cannot be parsed is not corrupt:
+// checkBundle refuses a ca.crt that loses a CA through corruption. A whole certificate that cannot be parsed is none:
 // a company's bundle may have roots that Go does not support, and the file must still be able to remove a CA.
 func (r *reload) checkBundle() {
 	if corruptBlocks(r.next.bundle) <= corruptBlocks(r.old.bundle) {
