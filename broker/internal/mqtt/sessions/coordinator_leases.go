@@ -18,8 +18,7 @@ import (
 // clients.
 //
 // A lease does not name its broker. So while one is silent, the coordinator asks all brokers for theirs. A lease that
-// nobody names may belong to any broker that does not answer, unless that was absent before the lease fell silent. It
-// gets the strongest evidence on those brokers.
+// nobody names may belong to any broker that does not answer, and gets the strongest evidence on those brokers.
 
 const (
 	// cutOffTimeout is how long a broker keeps its clients while it is cut off from the coordinator or its quorum. The
@@ -47,38 +46,20 @@ func (s *Service) onLease(context.Context, struct{}) (uint64, error) {
 type survey struct {
 	running atomic.Bool
 	last    atomic.Pointer[surveyResult] // nil while no lease is late
-	absent  map[api.BrokerID]int         // for how many ticks in a row; only the coordinator's loop uses it
 }
 
 type surveyResult struct {
 	named []uint64
-	// others has the evidence on the brokers that have not answered.
-	others map[api.BrokerID]presence.State
+	// others is the strongest evidence on the brokers that have not answered.
+	others presence.State
 }
 
-// stateOf returns the evidence on the broker of a lease that has been silent for some ticks. The result may be nil.
-func (r *surveyResult) stateOf(lease uint64, ticks int, absent map[api.BrokerID]int) presence.State {
+// stateOf returns the evidence on the broker of a silent lease. The result may be nil.
+func (r *surveyResult) stateOf(lease uint64) presence.State {
 	if r == nil || slices.Contains(r.named, lease) {
 		return presence.Heard
 	}
-	strongest := presence.Gone
-	for id, state := range r.others {
-		if absent[id] <= ticks+silentTicks {
-			strongest = max(strongest, state)
-		}
-	}
-	return strongest
-}
-
-// countAbsences runs at every tick.
-func (c *coordinator) countAbsences() {
-	absent := map[api.BrokerID]int{}
-	for id := range c.Route.Metadata.Latest().Brokers {
-		if c.Presence(id) == presence.Absent {
-			absent[id] = c.survey.absent[id] + 1
-		}
-	}
-	c.survey.absent = absent
+	return r.others
 }
 
 // continueSurvey returns the result of the last round, and starts another one if a lease is late.
@@ -111,11 +92,7 @@ func (c *coordinator) askForLeases(ctx context.Context) *surveyResult {
 		asking.Go(func() { named[i], states[i] = c.askForLease(ctx, b.ID) })
 	}
 	asking.Wait()
-	found := &surveyResult{named: named, others: map[api.BrokerID]presence.State{}}
-	for i, b := range brokers {
-		found.others[b.ID] = states[i]
-	}
-	return found
+	return &surveyResult{named: named, others: slices.Max(append(states, presence.Gone))}
 }
 
 // askForLease returns Gone for a broker that answers, because it has no clients under any other lease.

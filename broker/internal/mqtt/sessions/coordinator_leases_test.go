@@ -4,30 +4,24 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/module/presence"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
 )
 
 func TestSurveyEndsOnlyLeasesWithoutClients(t *testing.T) {
 	const named, unnamed = 1, 2
-	absent := map[api.BrokerID]int{1: silentTicks, 2: 10 * silentTicks}
-	without := func(id api.BrokerID, state presence.State) *surveyResult {
-		return &surveyResult{named: []uint64{named}, others: map[api.BrokerID]presence.State{id: state}}
-	}
 	for name, c := range map[string]struct {
 		found *surveyResult
 		ended []uint64
 	}{
 		"no result yet":             {nil, nil},
-		"all brokers have answered": {without(1, presence.Gone), []uint64{unnamed}},
-		"a broker is cut off":       {without(1, presence.Absent), nil},
-		"it was absent before":      {without(2, presence.Absent), []uint64{unnamed}},
+		"all brokers have answered": {&surveyResult{named: []uint64{named}, others: presence.Gone}, []uint64{unnamed}},
+		"a broker is cut off":       {&surveyResult{named: []uint64{named}, others: presence.Absent}, nil},
 	} {
 		silences := map[uint64]presence.Silence{}
 		for _, lease := range []uint64{named, unnamed} {
 			var s presence.Silence
-			s.Add(cutOffTimeout, c.found.stateOf(lease, silentTicks, absent))
+			s.Add(cutOffTimeout, c.found.stateOf(lease))
 			silences[lease] = s
 		}
 		var ended []uint64

@@ -60,12 +60,11 @@ func (c *coordinator) expire(ctx context.Context) {
 func (c *coordinator) extendSilences(
 	ctx context.Context, before map[uint64]presence.Silence, silent map[uint64]int,
 ) map[uint64]presence.Silence {
-	c.countAbsences()
 	after, found := map[uint64]presence.Silence{}, c.continueSurvey(ctx, silent)
 	for id, ticks := range silent {
 		holder, silence := presence.Heard, before[id]
 		if ticks >= silentTicks {
-			holder = found.stateOf(id, ticks, c.survey.absent)
+			holder = found.stateOf(id)
 		}
 		silence.Add(tick, holder)
 		after[id] = silence
