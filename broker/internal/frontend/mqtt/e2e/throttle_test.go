@@ -10,6 +10,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/internal/base/buggify"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
 )
@@ -33,6 +34,7 @@ func (s suite) poolBytes(name string) float64 {
 // Without throttling, the sessions of this test would take twice the pool.
 func TestUnacknowledgedDeliveriesAreBounded(t *testing.T) {
 	t.Parallel()
+	t.Cleanup(buggify.Suspend()) // a session whose queue seems full takes too few messages at once to fill the pool
 	const poolBytes, sessions, messages = 8 << 20, 110, 1000
 	s := suite{t, brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
 		withMQTT(cfg)
