@@ -56,3 +56,14 @@ func TestExclusiveNamesOutlastTheirLease(t *testing.T) {
 		})
 	}
 }
+
+func TestHistoryReservesNothing(t *testing.T) {
+	lease := Entry{Key: leaseKey(2), Owner: mq.Owner{Broker: 2, Epoch: 1}}
+	f := NewFollower(&route.Router{Config: route.Config{ID: 1, Context: t.Context()}}, Config{
+		Apply: func([]Change) {}, Decoded: func(Entry) int { return 0 },
+		Presence: func(api.BrokerID) presence.State { return presence.Absent }})
+	f.apply(update{version: 2}, []Change{{Entry: lease}, {Entry: lease, Removed: true}}, time.Now())
+	if f.Lingers(2) {
+		t.Error("a broker that has just started waits for a lease that ended before")
+	}
+}
