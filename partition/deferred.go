@@ -2,6 +2,7 @@ package partition
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/hashicorp/raft"
 
@@ -21,6 +22,10 @@ import (
 // and raft's goroutine ends.
 func (g *logGuard) GetLog(index uint64, out *raft.Log) error {
 	err := g.read(index, out)
+	if err == raft.ErrLogNotFound && g.appliesAsFollower(index) {
+		// A snapshot has replaced the log, and raft has given up restoring it, after an error or at its shutdown.
+		err = fmt.Errorf("%w: entry %d is to be applied, and is not in the log", raftlog.ErrOutOfStep, index)
+	}
 	if err == nil || err == raft.ErrLogNotFound {
 		return err
 	}
@@ -29,6 +34,11 @@ func (g *logGuard) GetLog(index uint64, out *raft.Log) error {
 	}
 	shim.End()
 	return err
+}
+
+func (g *logGuard) appliesAsFollower(index uint64) bool {
+	node := g.Node()
+	return node != nil && node.State() != raft.Leader && index > node.AppliedIndex() && index <= node.CommitIndex()
 }
 
 func (g *logGuard) read(index uint64, out *raft.Log) error {

@@ -98,3 +98,41 @@ func TestIdleLeaderReadsNothing(t *testing.T) {
 		}
 	})
 }
+
+func TestMissingEntryFailsOnlyTheReplica(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		check := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		log, err := raftlog.Open(raftlog.Options{FS: vfs.NewMem(), Dir: "/log"})
+		check(err)
+		defer log.Close()
+		check(log.StoreLogs([]*raft.Log{{Index: 1, Term: 1, Type: raft.LogNoop}, {Index: 2, Term: 1, Type: raft.LogNoop}}))
+		cfg, err := Config{Dir: "/log", Name: "orders/0", LocalID: "1", LocalAddr: "1", Transport: &transport.Transport{},
+			Stable: raft.NewInmemStore()}.withDefaults()
+		check(err)
+		_, follower := raft.NewInmemTransport("1")
+		_, leader := raft.NewInmemTransport("2")
+		leader.Connect("1", follower)
+		guard := &logGuard{Log: log}
+		r, err := raft.NewRaft(raftConfig(cfg, cfg.Logger), &raft.MockFSM{}, guard, cfg.Stable, log.Snapshots(), follower)
+		check(err)
+		defer func() { _ = r.Shutdown().Error() }()
+		guard.Started(r)
+
+		check(log.DeleteRange(2, 2)) // raft does not learn of it, as after a snapshot that it has not restored
+		commit := raft.AppendEntriesRequest{Term: 1, LeaderCommitIndex: 2,
+			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("2"), Addr: []byte("2")}}
+		var answer raft.AppendEntriesResponse
+		check(leader.AppendEntries("1", "1", &commit, &answer))
+		if answer.Success {
+			t.Error("the follower reports success")
+		}
+		if !errors.Is(log.Err(), raftlog.ErrOutOfStep) {
+			t.Errorf("the log has failed with %v", log.Err())
+		}
+	})
+}
