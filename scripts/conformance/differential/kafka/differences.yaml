@@ -377,8 +377,9 @@
   subject: EndTxn before version 5, on a connection that the client may have given up
   real: It is accepted on any connection.
   flotilla: >-
-    The broker closes a connection that is older than the transaction's, or than a move of the coordinator. The client
-    then retries. After a move, a client without a software name, such as kafkajs, instead commits one second later.
+    On a connection that is older than the transaction's, or than a move of the coordinator, it gets
+    `CONCURRENT_TRANSACTIONS` once. The client then retries. After a move, a client without a software name, such as
+    kafkajs, instead commits one second later.
   reason: A delayed request on such a connection could end the next transaction.
   clients: TestCommitOnStaleConnection, TestCommitAfterCoordinatorMove
 

@@ -105,6 +105,10 @@ func (s *session) send(client string, to route, req kmsg.Request) (kmsg.Response
 			s.disconnect(client)
 			return nil, err
 		}
+		end, isEnd := resp.(*kmsg.EndTxnResponse)
+		if isEnd && end.ErrorCode == kerr.ConcurrentTransactions.Code && s.step.Bool("exact") {
+			return resp, nil // see the kept difference stale-end
+		}
 		if !slices.ContainsFunc(errorCodes(resp), transient) || !s.pause(began) {
 			return resp, nil
 		}
