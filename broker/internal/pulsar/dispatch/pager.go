@@ -96,7 +96,7 @@ func (s *subscription) page(w *window, at moment) record.Offset {
 // the partition's ranges to the messages that are due.
 func (s *subscription) delayedLimit() int {
 	if evictDelayed.Fires() {
-		return 0
+		return 1 // with 0, a single message would count as delayed in the statistics of a subscription without consumers
 	}
 	broker := s.leader.service
 	room := min((broker.trackedLimit()/2-broker.tracked.Load())/itemBytes, partitionRangesMax/2-s.leader.machine.Ranges())
