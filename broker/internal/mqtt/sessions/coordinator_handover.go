@@ -3,8 +3,8 @@ package sessions
 import "github.com/flotilla-log/flotilla/broker/internal/mqtt/state"
 
 // A connection that others wait for is evicted when its broker has not called for silentTicks, which is twice
-// pollWait, or when it has not moved for handoverTicks. That does not wait for the broker's lease: a connection with the
-// same client ID is the same client, which MQTT lets replace its old connection at any time.
+// pollWait, or when it has not moved for handoverTicks. That does not wait for the broker's lease: a connection with
+// the same client ID is the same client, which MQTT lets replace its old connection at any time.
 const (
 	silentTicks   = 10
 	handoverTicks = 50
