@@ -11,8 +11,10 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
+	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/flotilla-log/flotilla/scripts/chaos/soak/internal/covering"
@@ -20,8 +22,12 @@ import (
 
 type sweep struct {
 	options
-	began    time.Time
-	started  int
+	began   time.Time
+	started int
+	// machine is shared by the rounds whose builds run side by side. Any other round has it alone.
+	machine sync.RWMutex
+
+	mu       sync.Mutex
 	compared []covering.Choice // the trials that have a verdict
 	problems []error
 }
@@ -47,7 +53,7 @@ func runSweep(ctx context.Context, o options) error {
 	s := &sweep{options: o, began: time.Now()}
 	rng := rand.New(rand.NewPCG(o.seed, 0))
 	for more := true; more; more = s.sweep > 0 && !s.over(ctx) {
-		rows := space.Draw(rng, slices.Concat(pairs, wanted))
+		rows := drawTrials(rng, space, wanted)
 		fmt.Printf("Seed %d covers all pairs in %d trials. Each cell compares %s | %s.\n",
 			o.seed, len(rows), o.from, o.binary)
 		s.runTrials(ctx, rows)
@@ -60,42 +66,65 @@ func runSweep(ctx context.Context, o options) error {
 	return errors.Join(append(s.problems, ctx.Err())...)
 }
 
+// drawTrials begins with the trials that add the most, since the time may not suffice for all.
+func drawTrials(rng *rand.Rand, space covering.Space, situations []covering.Choice) []covering.Choice {
+	const pairsPerSituation = 12 // what a situation is worth
+	return space.Draw(rng, slices.Concat(space.Pairs(), slices.Repeat(situations, pairsPerSituation)))
+}
+
 // over lets the first trial begin, however short the time is.
 func (s *sweep) over(ctx context.Context) bool {
 	return ctx.Err() != nil || s.sweep > 0 && s.started > 0 && time.Since(s.began) > s.sweep
 }
 
+// runTrials runs one trial for each processor at a time, because trials mostly wait.
 func (s *sweep) runTrials(ctx context.Context, rows []covering.Choice) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	places := make(chan struct{}, runtime.NumCPU())
 	for _, row := range rows {
+		places <- struct{}{}
 		if s.over(ctx) {
 			return
 		}
-		t, values := newTrial(row, s.seed+uint64(s.started)), formatChoice(row)
 		s.started++
-		fmt.Printf("\n%5.0f s  trial %d, %s: %s\n", time.Since(s.began).Seconds(), s.started, t.event().name, values)
-		worse, err := compareBuilds(func(round int) (results pairedRuns, err error) {
-			results, err = s.runRound(ctx, t, values, round)
-			if err == nil {
-				fmt.Printf("         %s\n", results)
-			}
-			return results, err
+		number := s.started
+		running.Go(func() {
+			s.compareTrial(ctx, number, row)
+			<-places
 		})
-		if ctx.Err() != nil {
-			return
-		}
+	}
+}
+
+// compareTrial prints the rounds of a trial together, when it has ended.
+func (s *sweep) compareTrial(ctx context.Context, number int, row covering.Choice) {
+	t, values := newTrial(row, s.seed+uint64(number-1)), formatChoice(row)
+	report := fmt.Sprintf("trial %d, %s: %s\n", number, t.event().name, values)
+	worse, err := compareBuilds(func(round int) (results pairedRuns, err error) {
+		results, err = s.runRound(ctx, t, values, round)
 		if err == nil {
-			s.compared = append(s.compared, row)
+			report += fmt.Sprintf("         %s\n", results)
 		}
-		problem := errors.Join(worse, err)
-		if problem == nil {
-			problem = os.RemoveAll(s.trialDir(t))
-		}
-		if problem != nil {
-			problem = fmt.Errorf("trial %d, with logs in %s:\n%w\nTo run it alone: %s -ordinary -flotilla %s -from %s "+
-				"-seed %d -values %s", s.started, s.trialDir(t), problem, os.Args[0], s.binary, s.from, t.seed, values)
-			fmt.Println(problem)
-			s.problems = append(s.problems, problem)
-		}
+		return results, err
+	})
+	if ctx.Err() != nil {
+		return
+	}
+	problem := errors.Join(worse, err)
+	if problem == nil {
+		problem = os.RemoveAll(s.trialDir(t))
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	fmt.Printf("\n%5.0f s  %s", time.Since(s.began).Seconds(), report)
+	if err == nil {
+		s.compared = append(s.compared, row)
+	}
+	if problem != nil {
+		problem = fmt.Errorf("trial %d, with logs in %s:\n%w\nTo run it alone: %s -ordinary -flotilla %s -from %s "+
+			"-seed %d -values %s", number, s.trialDir(t), problem, os.Args[0], s.binary, s.from, t.seed, values)
+		fmt.Println(problem)
+		s.problems = append(s.problems, problem)
 	}
 }
 

@@ -81,16 +81,38 @@ func (p pairedRuns) validate() error {
 	return nil
 }
 
-// confirmationRounds is how often a difference must show. Some figures take one of two values by chance, depending on
-// whom an event hits. Equal builds then differ in one round of four, and in five rounds once in 1,024 trials.
-const confirmationRounds = 5
+// A figure that exceeds its tolerance in the first round becomes a suspect, with evidenceFirst points. Each later round
+// adds a point if the figure exceeds half of the tolerance, and otherwise takes one away. A fault need not show in
+// every round, because many figures take one of two values by chance, depending on whom an event hits. Equal builds
+// then differ in one round of four, and reach evidenceEnough in fewer than 2 of 1,000 trials.
+const evidenceFirst, evidenceEnough, roundsMax = 2, 6, 11
 
-// compareBuilds returns the figures in which the candidate is worse. Such a figure exceeds its tolerance in the first
-// round and in the medians, and half of it in every round. With an error, the trial has no verdict.
+type suspect struct {
+	tolerance
+	evidence int
+}
+
+func (s suspect) undecided() bool { return s.evidence > 0 && s.evidence < evidenceEnough }
+
+func (s *suspect) weigh(results pairedRuns) {
+	release, candidate := results.figure(s.figure)
+	switch {
+	case !s.undecided():
+	case s.exceeded(release, candidate, 0.5):
+		s.evidence++
+	case s.exceeded(candidate, release, 0.5): // chance can favour either build
+		s.evidence = 0
+	default:
+		s.evidence--
+	}
+}
+
+// compareBuilds returns the figures in which the candidate is worse. Such a figure has enough evidence, and its median
+// exceeds the tolerance. With an error, the trial has no verdict.
 func compareBuilds(runRound func(round int) (pairedRuns, error)) (worse, _ error) {
 	var rounds []pairedRuns
-	suspects := slices.Clone(tolerances)
-	for fraction := 1.0; len(suspects) > 0 && len(rounds) < confirmationRounds; fraction = 0.5 {
+	var suspects []suspect
+	for len(rounds) == 0 || len(rounds) < roundsMax && slices.ContainsFunc(suspects, suspect.undecided) {
 		results, err := runRound(len(rounds))
 		if err == nil {
 			err = results.validate()
@@ -98,28 +120,46 @@ func compareBuilds(runRound func(round int) (pairedRuns, error)) (worse, _ error
 		if err != nil {
 			return nil, err
 		}
+		for i := range suspects {
+			suspects[i].weigh(results)
+		}
+		if len(rounds) == 0 {
+			suspects = suspectsOf(results)
+		}
 		rounds = append(rounds, results)
-		suspects = slices.DeleteFunc(suspects, func(t tolerance) bool {
-			release, candidate := results.figure(t.figure)
-			return !t.exceeded(release, candidate, fraction)
-		})
 	}
-	for _, t := range suspects {
-		var before, now []float64
-		for _, results := range rounds {
-			before = append(before, results[releaseBuild].Figures[t.figure])
-			now = append(now, results[candidateBuild].Figures[t.figure])
+	for _, s := range suspects {
+		if s.evidence == evidenceEnough {
+			worse = errors.Join(worse, s.verdict(rounds))
 		}
-		if !t.exceeded(medianOf(before), medianOf(now), 1) {
-			continue
-		}
-		text := fmt.Sprintf("WORSE: %s: %v, and %v on the release", t.figure, now, before)
-		if example := rounds[0][candidateBuild].Examples[t.figure]; example != "" {
-			text += "; such as: " + example
-		}
-		worse = errors.Join(worse, errors.New(text))
 	}
 	return worse, nil
+}
+
+func suspectsOf(results pairedRuns) (suspects []suspect) {
+	for _, t := range tolerances {
+		if release, candidate := results.figure(t.figure); t.exceeded(release, candidate, 1) {
+			suspects = append(suspects, suspect{t, evidenceFirst})
+		}
+	}
+	return suspects
+}
+
+// verdict returns nil if the medians are within the tolerance.
+func (t tolerance) verdict(rounds []pairedRuns) error {
+	var before, now []float64
+	for _, results := range rounds {
+		before = append(before, results[releaseBuild].Figures[t.figure])
+		now = append(now, results[candidateBuild].Figures[t.figure])
+	}
+	if !t.exceeded(medianOf(before), medianOf(now), 1) {
+		return nil
+	}
+	text := fmt.Sprintf("WORSE: %s: %v, and %v on the release", t.figure, now, before)
+	if example := rounds[0][candidateBuild].Examples[t.figure]; example != "" {
+		text += "; such as: " + example
+	}
+	return errors.New(text)
 }
 
 func medianOf(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }

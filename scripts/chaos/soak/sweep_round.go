@@ -31,9 +31,13 @@ func (s *sweep) runRound(ctx context.Context, t *trial, values string, round int
 	var errs [2]error
 	var prepared, ended sync.WaitGroup
 	sideBySide := round == 0 || t.task > 0
+	machine := sync.Locker(&s.machine)
 	if sideBySide {
+		machine = s.machine.RLocker()
 		prepared.Add(len(results))
 	}
+	machine.Lock()
+	defer machine.Unlock()
 	for i := range results {
 		build := (round + i) % len(results)
 		if !sideBySide {

@@ -11,7 +11,7 @@ import (
 )
 
 func TestSweepCoversEveryPair(t *testing.T) {
-	const seed, trialsMax = 1, 90
+	const seed, trialsMax = 1, 100
 	all, _ := parseChoice("")
 	space := newSpace(all)
 	wanted, err := situationsIn(space)
@@ -19,7 +19,7 @@ func TestSweepCoversEveryPair(t *testing.T) {
 		t.Fatal(err)
 	}
 	draw := func() []covering.Choice {
-		return space.Draw(rand.New(rand.NewPCG(seed, 0)), slices.Concat(space.Pairs(), wanted))
+		return drawTrials(rand.New(rand.NewPCG(seed, 0)), space, wanted)
 	}
 	rows := draw()
 	if len(rows) > trialsMax || len(covering.Missing(wanted, rows...)) > 0 {
@@ -79,10 +79,13 @@ func TestCompareBuilds(t *testing.T) {
 		release, candidate []float64 // one for each round that must run
 		verdict            string
 	}{
-		"equal":                {cpuFigure, []float64{10}, []float64{12}, ""},
-		"better":               {string(loss), []float64{3}, []float64{0}, ""},
-		"worse once":           {cpuFigure, []float64{10, 10}, []float64{30, 11}, ""},
-		"worse four times":     {cpuFigure, []float64{1, 1, 1, 1, 9}, []float64{9, 9, 9, 9, 9}, ""},
+		"equal":           {cpuFigure, []float64{10}, []float64{12}, ""},
+		"better":          {string(loss), []float64{3}, []float64{0}, ""},
+		"worse once":      {cpuFigure, []float64{10, 10, 10}, []float64{30, 11, 11}, ""},
+		"either is worse": {cpuFigure, []float64{1, 1, 1, 1, 9}, []float64{9, 9, 9, 9, 1}, ""},
+		"mostly worse":    {cpuFigure, slices.Repeat([]float64{1}, 7), []float64{9, 1, 9, 9, 9, 9, 9}, "worse"},
+		"worse every other time": {cpuFigure, slices.Repeat([]float64{1}, roundsMax),
+			slices.Repeat([]float64{9, 1}, roundsMax), ""},
 		"slightly worse":       {cpuFigure, []float64{10, 10, 10, 10, 10}, []float64{17, 14, 14, 14, 14}, ""},
 		"worse under any load": {cpuFigure, []float64{2, 20, 2, 9, 2}, []float64{6, 30, 6, 20, 6}, "worse"},
 		"a failed run":         {cpuFigure, []float64{1}, []float64{failed}, "error"},
@@ -93,22 +96,43 @@ func TestCompareBuilds(t *testing.T) {
 		ran := 0
 		worse, err := compareBuilds(func(round int) (results pairedRuns, err error) {
 			ran++
-			for build, value := range []float64{releaseBuild: c.release[round], candidateBuild: c.candidate[round]} {
-				results[build].Figures = map[string]float64{}
-				for _, t := range tolerances {
-					results[build].Figures[t.figure] = 0
-				}
-				results[build].Figures[c.figure] = value
-				if value == failed {
-					err = errors.New("the cluster did not start")
-				}
+			if c.candidate[round] == failed {
+				err = errors.New("the cluster did not start")
 			}
-			return results, err
+			return runsWith(c.figure, c.release[round], c.candidate[round]), err
 		})
 		if (worse != nil) != (c.verdict == "worse") || (err != nil) != (c.verdict == "error") || ran != len(c.release) {
 			t.Errorf("%s: after %d rounds: %v, %v; want the verdict %q", name, ran, worse, err, c.verdict)
 		}
 	}
+}
+
+func TestChanceRarelyMakesAnEqualBuildWorse(t *testing.T) {
+	const trials = 20_000
+	rng, alarms := rand.New(rand.NewPCG(1, 0)), 0
+	for range trials {
+		worse, _ := compareBuilds(func(int) (pairedRuns, error) {
+			return runsWith(string(disconnection), float64(10*rng.IntN(2)), float64(10*rng.IntN(2))), nil
+		})
+		if worse != nil {
+			alarms++
+		}
+	}
+	if alarms > trials*2/1000 {
+		t.Errorf("%d of %d trials are worse", alarms, trials)
+	}
+}
+
+// runsWith returns a round in which all other figures are 0.
+func runsWith(figure string, release, candidate float64) (results pairedRuns) {
+	for build, value := range []float64{releaseBuild: release, candidateBuild: candidate} {
+		results[build].Figures = map[string]float64{}
+		for _, t := range tolerances {
+			results[build].Figures[t.figure] = 0
+		}
+		results[build].Figures[figure] = value
+	}
+	return results
 }
 
 func TestRunWithoutFiguresIsAnError(t *testing.T) {

@@ -124,18 +124,20 @@ func (t *trial) sensible() bool {
 }
 
 // situations are covered in addition to all pairs. Brokers protect and tune themselves only where several values
-// coincide, which pairs leave to chance. Each situation occurs with all pairs of values of the crossed dimensions.
+// coincide, which pairs leave to chance. Each situation occurs with all pairs of values of the crossed dimensions. All
+// brokers run the same build, because one of them has most of the load.
 var situations = []struct {
 	values  string
 	crossed [][2]string
 }{
 	{ // Readers hold more than the brokers can buffer. Under more pressure, all builds fail and none differs.
 		"readers=12,pace=slow,prefetch=large,position=behind,size=30KB+500KB+10MB+16MB,memory=1GiB," +
-			"rate=rare+steady,neighbour=none+trickle,event=none",
+			"rate=rare+steady,neighbour=none+trickle,disk=fast,releases=one,event=none",
 		[][2]string{{"client", "size"}, {"client", "log"}},
 	},
 	{ // Only the brokers limit the speed of a replay.
-		"readers=1,pace=fast,prefetch=large,position=uncached,size=30KB+500KB+10MB+16MB,compression=none,event=none",
+		"readers=1,pace=fast,prefetch=large,position=uncached,size=30KB+500KB+10MB+16MB,compression=none," +
+			"releases=one,event=none",
 		[][2]string{{"neighbour", "disk"}, {"neighbour", "rate"}},
 	},
 }
