@@ -109,6 +109,22 @@ func TestPiecesOfAChosenFormat(t *testing.T) {
 	}
 }
 
+func TestPiecesKeepValuesBesideTextThatWillBeRejected(t *testing.T) {
+	const input, want = "{\n\"a\": 1\n}\nretrying\n{\n\"a\": 2\n}\n", `1:{"a":1} 4:retrying 5:{"a":2} `
+	for name, choose := range map[string]func(*ProduceOptions){
+		"--key-json":      func(o *ProduceOptions) { o.key.jsonField = "a" },
+		"--json":          func(o *ProduceOptions) { o.imports.enabled = true },
+		"--value-subject": func(o *ProduceOptions) { o.valueSchema.subject = "a" },
+	} {
+		for _, o := range []ProduceOptions{autoOptions(), fileOptions("a.json", input)} {
+			choose(&o)
+			if got := piecesOf(input, o); got != want {
+				t.Errorf("with %s, %q gives %q, want %q", name, o.file, got, want)
+			}
+		}
+	}
+}
+
 func TestPiecesBeyondTheLookahead(t *testing.T) {
 	const elements = lookaheadBytesMax/1000 + 10
 	array := "[\n" + strings.Repeat(`"`+strings.Repeat("x", 1000)+"\",\n", elements) + "{\n}\n]\n"

@@ -13,6 +13,7 @@ import (
 type jsonReader struct {
 	lines       *lookahead
 	splitsLines bool // a line of whole values is a document like any other
+	passesText  bool // a line of text between values is a piece, and no error
 	keepsLines  bool // no line is released
 
 	document    *jsonDocument // nil between documents
@@ -61,7 +62,7 @@ func (j *jsonReader) read() (piece, error) {
 		line, err := j.lines.next()
 		p := piece{text: line, line: j.lines.number}
 		switch kind := kindOf(line); {
-		case err != nil, kind == wholeLine && !j.splitsLines:
+		case err != nil, kind == wholeLine && !j.splitsLines, kind == textLine && j.passesText:
 			j.release(false)
 			return p, err
 		case kind == textLine && !j.splitsLines:

@@ -74,7 +74,7 @@ func (o *ProduceOptions) openPieces(in io.Reader, warnings io.Writer) (*pieceRea
 	if err != nil || o.inputFormat != inputJSON {
 		return r, err
 	}
-	r.json = &jsonReader{lines: &r.lines, splitsLines: true}
+	r.json = o.newJSONReader(&r.lines)
 	if o.regular != nil {
 		if err := r.checkFile(); err != io.EOF {
 			return r, err
@@ -145,11 +145,11 @@ func (r *pieceReader) decide() error {
 	switch {
 	case r.isLog && (isUnfinished || errors.Is(err, errValueTooLong)):
 	case spansLines && (isUnfinished || err == io.EOF):
-		r.json = &jsonReader{lines: &r.lines}
+		r.json = r.options.newJSONReader(&r.lines)
 	case spansLines && !errors.Is(err, errNotJSON):
 		return err
 	case !r.isLog && probe.hadValue && errors.Is(err, errCutOff) && !claimsJSON: // it fails after its whole values
-		r.json = &jsonReader{lines: &r.lines}
+		r.json = r.options.newJSONReader(&r.lines)
 	case !errors.Is(err, errNotJSON):
 	case claimsJSON && onlyBrackets.Match(first):
 		return fmt.Errorf("%w; correct the file or, %s", err, useLines)
@@ -169,7 +169,7 @@ var (
 
 // lookAhead returns the first unreleased line that is no preamble, the reader that has tried the lines, and the error
 // at which the JSON ends. It leaves those lines unread.
-func (r *pieceReader) lookAhead() (first []byte, probe jsonReader, _ error) {
+func (r *pieceReader) lookAhead() (first []byte, probe *jsonReader, _ error) {
 	l := &r.lines
 	l.limited = true
 	if r.options.regular == nil {
@@ -186,7 +186,8 @@ func (r *pieceReader) lookAhead() (first []byte, probe jsonReader, _ error) {
 		first = bytes.Clone(trimBlank(line))
 	}
 	l.rewind()
-	probe = jsonReader{lines: l, keepsLines: true}
+	probe = r.options.newJSONReader(l)
+	probe.keepsLines = true
 	err := probe.check()
 	l.rewind()
 	l.limited, l.deadline = false, nil
@@ -200,6 +201,13 @@ func (r *pieceReader) checkFile() error {
 	if err != nil {
 		return err
 	}
-	probe := jsonReader{lines: &lookahead{lines: lines}, splitsLines: o.inputFormat == inputJSON}
-	return probe.check()
+	return o.newJSONReader(&lookahead{lines: lines}).check()
+}
+
+// newJSONReader lets text pass if the options reject each line that is no JSON. Reading all input as lines would then
+// only lose its indented values.
+func (o *ProduceOptions) newJSONReader(lines *lookahead) *jsonReader {
+	rejectsText := o.key.jsonField != "" || o.imports.enabled || o.valueSchema.subject != ""
+	return &jsonReader{lines: lines, splitsLines: o.inputFormat == inputJSON,
+		passesText: rejectsText && o.inputFormat == inputAuto}
 }
