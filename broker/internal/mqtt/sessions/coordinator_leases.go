@@ -2,6 +2,8 @@ package sessions
 
 import (
 	"context"
+	"fmt"
+	"hash/crc32"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -17,8 +19,8 @@ import (
 // The end of a lease ends its sessions and publishes their wills, so it waits until the broker has disconnected those
 // clients.
 //
-// A lease does not name its broker. So while one is silent, the coordinator asks all brokers for theirs. A lease that
-// nobody names may belong to any broker that does not answer, and gets the strongest evidence on those brokers.
+// While a lease is silent, the coordinator asks all brokers for theirs. A lease that nobody names gets the evidence on
+// its broker, which its ID tells. The IDs of older releases are random, and get the strongest evidence on any broker.
 
 const (
 	// cutOffTimeout is how long a broker keeps its clients while it is cut off from the coordinator or its quorum. The
@@ -30,6 +32,14 @@ const (
 	// lateTicks is the silence from which the survey runs. Its first result is there after silentTicks.
 	lateTicks = silentTicks - 3
 )
+
+// leaseID replaces the low bits of a random number with a checksum of the other bits and the broker. It is never 0.
+func leaseID(random uint64, broker api.BrokerID) uint64 {
+	const checksumMask = 1<<24 - 1
+	random &^= checksumMask
+	checksum := crc32.ChecksumIEEE(fmt.Append(nil, random, broker))
+	return random | uint64(checksum)&checksumMask | 1
+}
 
 // methodLease asks a broker for the ID of its lease, which is 0 without one.
 var methodLease = calls.Method[struct{}, uint64]{Number: peercall.MQTTLease, Request: calls.Nothing,
@@ -50,8 +60,8 @@ type survey struct {
 
 type surveyResult struct {
 	named []uint64
-	// others is the strongest evidence on the brokers that have not answered.
-	others presence.State
+	// brokers has the evidence on the leases that each broker has not named.
+	brokers map[api.BrokerID]presence.State
 }
 
 // stateOf returns the evidence on the broker of a silent lease. The result may be nil.
@@ -59,7 +69,18 @@ func (r *surveyResult) stateOf(lease uint64) presence.State {
 	if r == nil || slices.Contains(r.named, lease) {
 		return presence.Heard
 	}
-	return r.others
+	var own []presence.State
+	strongest := presence.Gone
+	for broker, state := range r.brokers {
+		strongest = max(strongest, state)
+		if leaseID(lease, broker) == lease {
+			own = append(own, state)
+		}
+	}
+	if len(own) > 0 {
+		return slices.Max(own)
+	}
+	return strongest
 }
 
 // continueSurvey returns the result of the last round, and starts another one if a lease is late.
@@ -92,7 +113,11 @@ func (c *coordinator) askForLeases(ctx context.Context) *surveyResult {
 		asking.Go(func() { named[i], states[i] = c.askForLease(ctx, b.ID) })
 	}
 	asking.Wait()
-	return &surveyResult{named: named, others: slices.Max(append(states, presence.Gone))}
+	result := &surveyResult{named: named, brokers: map[api.BrokerID]presence.State{}}
+	for i, b := range brokers {
+		result.brokers[b.ID] = states[i]
+	}
+	return result
 }
 
 // askForLease returns Gone for a broker that answers, because it has no clients under any other lease.

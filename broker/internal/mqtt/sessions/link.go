@@ -133,7 +133,7 @@ func (l *link) run() {
 // each attempt opens a lease with a new ID. The leases of unanswered attempts stay empty, and expire.
 func (l *link) open() error {
 	_, err := askAnew(l.ctx, l.service, methodBatch, func() []byte {
-		l.id = rand.Uint64() | 1
+		l.id = leaseID(rand.Uint64(), l.service.Route.ID)
 		return state.Encode(&state.Batch{Lease: l.id, Sequence: 1})
 	})
 	if err == nil {
