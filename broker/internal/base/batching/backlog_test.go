@@ -19,6 +19,7 @@ func TestBackloggedProducers(t *testing.T) {
 		"distant brokers":       {func(p *producer) { p.interval, p.latency = 100e6, 300e6 }, 0, 0},
 		"few partitions":        {func(p *producer) { p.batches = 33 }, 0, 0},
 		"full batches":          {func(p *producer) { p.batches, p.bytes = 64, 15_000 }, 0, 0},
+		"compact batches":       {func(p *producer) { p.compact = true }, 0, 0},
 		"one request at a time": {func(p *producer) { p.interval = p.latency }, 0, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -43,7 +44,7 @@ func TestOneDelayIsNoBacklog(t *testing.T) {
 					latency = delay
 				}
 				for range 5 {
-					c.Arrived(Request{batches: 300, small: 300, bytes: 300_000})
+					c.Arrived(Request{ReservesBatches: true, batches: 300, small: 300, bytes: 300_000})
 				}
 				<-time.After(latency)
 				for range 5 {

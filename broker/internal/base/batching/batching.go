@@ -15,8 +15,9 @@
 //  5. If pauses do not make the batches grow, or lower the throughput, none follows for an ever longer time.
 //
 // With a thousand partitions, the requests in flight take seconds, and a short pause frees too little of the buffer. A
-// connection is backlogged if its requests have many batches each, and have been slow for longer than an election or
-// one pause of a disk explains. Its pauses may be longer, and need no busy processors, since the disk may be the limit.
+// connection of such a client is backlogged if its requests have many batches each, and have been slow for longer than
+// an election or one pause of a disk explains. Its pauses may be longer, and need no busy processors, since the disk
+// may be the limit. Other clients count only the bytes of records, so a long pause frees nothing for them.
 package batching
 
 import (
@@ -96,6 +97,7 @@ type Controller struct {
 
 	mu       sync.Mutex
 	inFlight int
+	reserves bool    // Request.ReservesBatches
 	total    traffic // since the connection began
 	// older and newer are copies of total from the ends of the last two windows. Recent traffic begins at older.
 	older, newer traffic
@@ -121,6 +123,7 @@ func (c *Controller) Arrived(r Request) {
 	c.advance()
 	c.total.addRequest(r, c.inFlight > 0)
 	c.inFlight++
+	c.reserves = r.ReservesBatches
 }
 
 // Answered counts the response to a request that arrived at a time. It returns the pause to ask for, or 0.
@@ -135,7 +138,7 @@ func (c *Controller) Answered(arrived time.Time) time.Duration {
 	c.inFlight--
 	recent := c.total.since(c.older)
 	c.latency = 0
-	if recent.batches >= backlogBatches*recent.requests {
+	if c.reserves && recent.batches >= backlogBatches*recent.requests {
 		c.latency = now.Sub(arrived)
 	}
 	if recent.manySmallBatches() {
@@ -180,7 +183,7 @@ func (c *Controller) advance() time.Time {
 
 func (c *Controller) backlogged(arrived time.Time, recent traffic) bool {
 	lasting := !c.slowSince.IsZero() && arrived.Sub(c.slowSince) >= backlogFor
-	return lasting && recent.batches >= backlogBatches*max(recent.requests, 1)
+	return c.reserves && lasting && recent.batches >= backlogBatches*max(recent.requests, 1)
 }
 
 // needsPause applies rules 1 to 3.

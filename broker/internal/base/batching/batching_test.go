@@ -13,6 +13,8 @@ type producer struct {
 	batches, bytes    int
 	// paused replaces batches and bytes for two seconds after a pause. If it is empty, the producer ignores pauses.
 	paused [2]int
+	// compact says that a batch takes only the memory of its records.
+	compact bool
 }
 
 var stuck = producer{interval: 100 * time.Millisecond, latency: 400 * time.Millisecond, batches: 30, bytes: 2000,
@@ -36,7 +38,7 @@ func (p producer) run(policy *Policy) (times []time.Time, longest time.Duration)
 		if p.paused[0] > 0 && now.Sub(pausedAt) < 2*time.Second {
 			batches, bytes = p.paused[0], p.paused[1]
 		}
-		var r Request
+		r := Request{ReservesBatches: !p.compact}
 		for range batches {
 			r.Add(bytes)
 		}

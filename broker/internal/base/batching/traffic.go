@@ -15,7 +15,12 @@ const (
 )
 
 // Request describes the batches of one produce request.
-type Request struct{ batches, small, bytes int64 }
+type Request struct {
+	// ReservesBatches says that the client reserves the full size of each batch, as Kafka's Java client does.
+	ReservesBatches bool
+
+	batches, small, bytes int64
+}
 
 // Add counts a batch of a size in bytes.
 func (r *Request) Add(bytes int) {

@@ -17,7 +17,7 @@ func (c *conn) observeBatches(req *kmsg.ProduceRequest, a *answer) {
 	if req.Acks == 0 || req.Version < pausesSince {
 		return
 	}
-	var observed batching.Request
+	observed := batching.Request{ReservesBatches: c.client().Software == javaClient}
 	for i := range req.Topics {
 		for _, p := range req.Topics[i].Partitions {
 			if h, err := record.ParseHeader(p.Records); err != nil || !h.Idempotent() {
