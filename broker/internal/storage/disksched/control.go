@@ -23,7 +23,7 @@ const (
 	quietAfter = time.Second
 
 	// A probe needs probeAfterLate late rounds in a row, with manyCommits that have together lost probeAfterLost.
-	probeAfterLate = 3
+	probeAfterLate = 2
 	probeAfterLost = 250 * time.Millisecond
 
 	// The usual latency expires, because the load that caused it may be gone. A probe's result lasts for usualPerProbe
