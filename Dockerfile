@@ -9,7 +9,7 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-ARG VERSION=dev
+ARG VERSION=
 ARG COMMIT=
 RUN CGO_ENABLED=0 go build -trimpath -gcflags=all=-dwarf=false -ldflags "-s -w -X main.version=${VERSION} -X main.commit=${COMMIT}" -o /out/flotilla ./cmd/flotilla
 # An empty folder to become the data directory: a new volume takes over its owner, and the empty base has no chown.

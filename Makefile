@@ -1,7 +1,8 @@
 # Flotilla. All that is needed is Go, make and a Go module proxy; 'make race' also needs a C compiler.
 
 GO        ?= go
-VERSION   ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
+# Empty: the version in cmd/flotilla/VERSION.
+VERSION   ?=
 COMMIT    ?= $(shell git rev-parse --short HEAD 2>/dev/null)
 LDFLAGS   := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 BUF       := github.com/bufbuild/buf/cmd/buf@v1.75.0
@@ -203,7 +204,7 @@ soak: $(if $(SHORT_EXPIRY),,build) bin/soak ## Run clients of every protocol und
 
 ORDINARY = ./bin/soak -ordinary -flotilla bin/flotilla -seed $(or $(SEED),1) $(if $(SWEEP),-sweep $(SWEEP)) $(ARGS)
 
-ordinary: build bin/soak ## Check that well-behaved applications come through everyday events unharmed; FROM=commit or binary compares with a release, and with SWEEP=30m does so in drawn trials (needs Java, Maven and Python; some events need root)
+ordinary: build bin/soak ## Check that well-behaved applications come through everyday events unharmed; FROM=version, commit or binary compares with a release, and with SWEEP=30m does so in drawn trials (needs Java, Maven and Python; some events need root)
 	@./scripts/conformance/kafka/setup java-driver python
 	@test -x bin/ordinary-python/bin/pip || python3 -m venv bin/ordinary-python
 	@bin/ordinary-python/bin/pip install --quiet --disable-pip-version-check --requirement scripts/chaos/soak/programs/requirements.txt
@@ -222,7 +223,7 @@ fuzz-kafka: check-go ## Fuzz the Kafka listener for FUZZ_TIME under the race det
 test-overload: build ## Overload all listeners of three brokers in cgroups of 512 MiB; needs root
 	$(GO) run ./scripts/bench/memory/overload -flotilla bin/flotilla $(ARGS)
 
-test-power: build ## Cut the power of three brokers' volumes under load; CUTS=30, SEED=, FROM=commit or binary starts after every other cut (needs root, xfsprogs and btrfs-progs)
+test-power: build ## Cut the power of three brokers' volumes under load; CUTS=30, SEED=, FROM=version, commit or binary starts after every other cut (needs root, xfsprogs and btrfs-progs)
 	@$(GO) -C scripts/bench/peers build -o '$(CURDIR)/bin/power' ./power
 	@from=$(if $(FROM),$$(GO='$(GO)' ./scripts/verify/release-binary '$(FROM)')) && \
 		./bin/power -flotilla bin/flotilla -from "$$from" $(if $(CUTS),-cuts $(CUTS)) $(if $(SEED),-seed $(SEED)) $(ARGS)

@@ -230,7 +230,7 @@ func TestVersion(t *testing.T) {
 	}
 	got = runCLI(t, "", "version", "-o", "json")
 	var v versionInfo
-	if err := json.Unmarshal([]byte(got.stdout), &v); err != nil || v.Version == "" || v.Go == "" {
+	if err := json.Unmarshal([]byte(got.stdout), &v); err != nil || v.Version+"\n" != sourceVersion || v.Go == "" {
 		t.Errorf("%q: %v", got.stdout, err)
 	}
 }

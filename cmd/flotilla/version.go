@@ -1,17 +1,24 @@
 package main
 
 import (
+	_ "embed"
 	"fmt"
 	"io"
 	"runtime"
 	"runtime/debug"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
-// version and commit are set by the linker in releases: -ldflags "-X main.version=0.1.0 -X main.commit=...".
+// sourceVersion ends in -dev between releases.
+//
+//go:embed VERSION
+var sourceVersion string
+
+// version and commit may be set by the linker: -ldflags "-X main.version=0.1.0 -X main.commit=...".
 var (
 	version = ""
 	commit  = ""
@@ -26,7 +33,7 @@ type versionInfo struct {
 	Platform string `json:"platform"`
 }
 
-// buildVersion is the linker's version, else the module version that `go install module@version` leaves, else "dev".
+// buildVersion is the linker's version, or else that of the source.
 func buildVersion() versionInfo {
 	v := versionInfo{Version: version, Commit: commit, Go: runtime.Version(), Platform: runtime.GOOS + "/" +
 		runtime.GOARCH}
@@ -42,11 +49,8 @@ func buildVersion() versionInfo {
 				v.Modified = s.Value == "true"
 			}
 		}
-		if info.Main.Version != "(devel)" {
-			v.Version = firstNonEmpty(v.Version, info.Main.Version)
-		}
 	}
-	v.Version = firstNonEmpty(v.Version, "dev")
+	v.Version = firstNonEmpty(v.Version, strings.TrimSpace(sourceVersion))
 	return v
 }
 

@@ -29,7 +29,7 @@ func buildCommand(args []string) error {
 	fs := flag.NewFlagSet("build", flag.ExitOnError)
 	dir := fs.String("source", "../../..", "Git checkout to build")
 	out := fs.String("out", "../../../dist", "output directory")
-	version := fs.String("version", "", "version, such as 1.2.3; empty: derived from Git")
+	version := fs.String("version", "", "version, such as 1.2.3; empty: that in cmd/flotilla/VERSION")
 	list := fs.String("platforms", allPlatforms, "comma-separated platforms")
 	_ = fs.Parse(args) // exits on error
 	if fs.NArg() > 0 {

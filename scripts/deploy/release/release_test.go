@@ -37,6 +37,7 @@ func checkout(t *testing.T) string {
 	check(t, os.CopyFS(filepath.Join(dir, "scripts/deploy/release/package"), os.DirFS("package")))
 	shell(t, dir, `mkdir -p cmd/flotilla
 		echo 'package main; func main() {}' >cmd/flotilla/main.go
+		echo 1.2.0-dev >cmd/flotilla/VERSION
 		printf 'module example.com/m\ngo 1.26\n' >go.mod
 		echo text | tee LICENSE README.md CHANGELOG.md
 		git init && git add . && git -c user.name=t -c user.email=t@example.com commit -m first`)
@@ -73,8 +74,9 @@ func TestReleaseIsReproducible(t *testing.T) {
 func TestVersion(t *testing.T) {
 	dir := checkout(t)
 	for _, c := range []struct{ step, want string }{
-		{"true", `^0\.0\.0\+20260102030405\.\w{8}$`},
-		{"git tag v1.2.0", `^1\.2\.0$`},
+		{"true", `^1\.2\.0-dev\+20260102030405\.\w{8}$`},
+		{"echo 1.2.0 >cmd/flotilla/VERSION; git -c user.name=t -c user.email=t@example.com commit -am next",
+			`^1\.2\.0$`},
 		{"echo >LICENSE", `^1\.2\.0\+20260102030405\.\w{8}\.dirty$`},
 	} {
 		shell(t, dir, c.step)

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -18,7 +19,7 @@ type source struct {
 // validVersion is the subset of semantic versions that deb and rpm can both express.
 var validVersion = regexp.MustCompile(`^\d+\.\d+\.\d+(-[0-9A-Za-z.]+)?(\+[0-9A-Za-z.]+)?$`)
 
-// readSource describes the checkout in dir. An empty version is derived from Git.
+// readSource describes the checkout in dir. An empty version stands for the one in the source.
 func readSource(dir, version string) (source, error) {
 	s := source{dir: dir}
 	head, err := s.git("log", "-1", "--no-show-signature", "--format=%H %ct")
@@ -42,7 +43,10 @@ func readSource(dir, version string) (source, error) {
 		s.commit += ".dirty"
 	}
 	if version == "" {
-		version = s.describe(changes == "")
+		version, err = s.describe(changes == "")
+	}
+	if err != nil {
+		return s, err
 	}
 	if s.version = strings.TrimPrefix(version, "v"); !validVersion.MatchString(s.version) {
 		return s, fmt.Errorf("version %q: use the form 1.2.3 or 1.2.3-rc.1", version)
@@ -50,16 +54,15 @@ func readSource(dir, version string) (source, error) {
 	return s, nil
 }
 
-// describe returns the commit's tag, or a version that package managers sort after those of earlier commits.
-func (s source) describe(clean bool) string {
-	if tag, err := s.git("describe", "--tags", "--match=v[0-9]*", "--exact-match"); err == nil && clean {
-		return tag
+// describe returns the version in the source. Unless that is released, it adds the commit's time, by which package
+// managers sort it after those of earlier commits.
+func (s source) describe(clean bool) (string, error) {
+	text, err := os.ReadFile(filepath.Join(s.dir, "cmd", "flotilla", "VERSION"))
+	version := strings.TrimSpace(string(text))
+	if !clean || strings.HasSuffix(version, "-dev") {
+		version += "+" + s.time.Format("20060102150405") + "." + s.commit
 	}
-	tag, err := s.git("describe", "--tags", "--match=v[0-9]*", "--abbrev=0")
-	if err != nil {
-		tag = "0.0.0"
-	}
-	return tag + "+" + s.time.Format("20060102150405") + "." + s.commit
+	return version, err
 }
 
 func (s source) git(args ...string) (string, error) {
