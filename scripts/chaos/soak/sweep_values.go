@@ -135,10 +135,10 @@ var situations = []struct {
 			"rate=rare+steady,neighbour=none+trickle,disk=fast,releases=one,event=none",
 		[][2]string{{"client", "size"}, {"client", "log"}},
 	},
-	{ // Only the brokers limit the speed of a replay.
+	{ // A replay shares the disk with a writer, and no task limits its speed.
 		"readers=1,pace=fast,prefetch=large,position=uncached,size=30KB+500KB+10MB+16MB,compression=none," +
-			"releases=one,event=none",
-		[][2]string{{"neighbour", "disk"}, {"neighbour", "rate"}},
+			"neighbour=trickle+bulk-writer,releases=one,event=none",
+		[][2]string{{"neighbour", "client"}, {"neighbour", "disk"}},
 	},
 }
 
