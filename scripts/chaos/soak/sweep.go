@@ -24,7 +24,7 @@ type sweep struct {
 	options
 	began   time.Time
 	started int
-	// machine is shared by the rounds whose builds run side by side. Any other round has it alone.
+	// machine is shared, except while a build is measured alone.
 	machine sync.RWMutex
 
 	mu       sync.Mutex

@@ -24,41 +24,46 @@ const runTimeMax = 5 * patience
 
 func (s *sweep) trialDir(t *trial) string { return filepath.Join(s.logs, fmt.Sprint("trial-", t.seed)) }
 
-// runRound runs a trial once on each build. In the first round, and if the readers mostly wait, the builds run side by
-// side. Otherwise they run one after the other, and the order alternates.
+// runRound runs a trial once on each build. Both are prepared side by side. In the first round, and if the readers
+// mostly wait, they are also measured so. Otherwise each has the machine alone, and the order alternates.
 func (s *sweep) runRound(ctx context.Context, t *trial, values string, round int) (results pairedRuns, _ error) {
-	binaries := [...]string{releaseBuild: s.from, candidateBuild: s.binary}
 	var errs [2]error
-	var prepared, ended sync.WaitGroup
-	sideBySide := round == 0 || t.task > 0
-	machine := sync.Locker(&s.machine)
-	if sideBySide {
-		machine = s.machine.RLocker()
-		prepared.Add(len(results))
-	}
-	machine.Lock()
-	defer machine.Unlock()
-	for i := range results {
-		build := (round + i) % len(results)
-		if !sideBySide {
-			prepared.Add(1)
-		}
-		ended.Go(func() {
+	var starts [2]chan struct{}
+	var prepared sync.WaitGroup
+	var ended [2]sync.WaitGroup
+	s.machine.RLock()
+	for build, binary := range [...]string{releaseBuild: s.from, candidateBuild: s.binary} {
+		starts[build] = make(chan struct{})
+		prepared.Add(1)
+		ended[build].Go(func() {
 			arrive := sync.OnceFunc(prepared.Done)
 			defer arrive()
 			dir := filepath.Join(s.trialDir(t), fmt.Sprint(buildNames[build], "-", round+1))
 			args := []string{"-ordinary", "-short", "-trial", "-values", values, "-seed", fmt.Sprint(t.seed),
-				"-logs", dir, "-flotilla", binaries[build], "-from", s.from}
+				"-logs", dir, "-flotilla", binary, "-from", s.from}
 			results[build], errs[build] = runChild(ctx, dir, args, func() {
 				arrive()
-				prepared.Wait()
+				<-starts[build]
 			})
 		})
-		if !sideBySide {
-			ended.Wait()
-		}
 	}
-	ended.Wait()
+	prepared.Wait()
+	sideBySide := round == 0 || t.task > 0
+	if sideBySide {
+		defer s.machine.RUnlock()
+	} else {
+		s.machine.RUnlock()
+		s.machine.Lock()
+		defer s.machine.Unlock()
+	}
+	first, second := round%2, (round+1)%2
+	close(starts[first])
+	if !sideBySide {
+		ended[first].Wait()
+	}
+	close(starts[second])
+	ended[first].Wait()
+	ended[second].Wait()
 	return results, errors.Join(errs[:]...)
 }
 

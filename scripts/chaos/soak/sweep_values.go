@@ -137,7 +137,7 @@ var situations = []struct {
 	},
 	{ // A replay shares the disk with a writer, and no task limits its speed.
 		"readers=1,pace=fast,prefetch=large,position=uncached,size=30KB+500KB+10MB+16MB,compression=none," +
-			"neighbour=trickle+bulk-writer,releases=one,event=none",
+			"rate=rare+steady,neighbour=trickle+bulk-writer,releases=one,event=none",
 		[][2]string{{"neighbour", "client"}, {"neighbour", "disk"}},
 	},
 }
