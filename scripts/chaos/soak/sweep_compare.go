@@ -82,9 +82,9 @@ func (p pairedRuns) validate() error {
 }
 
 // A figure that exceeds its tolerance in the first round becomes a suspect, with evidenceFirst points. Each later round
-// adds a point if the figure exceeds half of the tolerance, and otherwise takes one away. A fault need not show in
-// every round, because many figures take one of two values by chance, depending on whom an event hits. Equal builds
-// then differ in one round of four, and reach evidenceEnough in fewer than 2 of 1,000 trials.
+// adds a point if the figure exceeds half of the tolerance, and otherwise takes one away, or two if the release is
+// that much worse. A fault need not show in every round, because many figures take one of two values by chance. Equal
+// builds then differ in one round of four, and reach evidenceEnough in about 2 of 1,000 trials.
 const evidenceFirst, evidenceEnough, roundsMax = 2, 6, 11
 
 type suspect struct {
@@ -100,8 +100,8 @@ func (s *suspect) weigh(results pairedRuns) {
 	case !s.undecided():
 	case s.exceeded(release, candidate, 0.5):
 		s.evidence++
-	case s.exceeded(candidate, release, 0.5): // chance can favour either build
-		s.evidence = 0
+	case s.exceeded(candidate, release, 0.5):
+		s.evidence -= 2
 	default:
 		s.evidence--
 	}

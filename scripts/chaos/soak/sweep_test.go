@@ -82,7 +82,8 @@ func TestCompareBuilds(t *testing.T) {
 		"equal":           {cpuFigure, []float64{10}, []float64{12}, ""},
 		"better":          {string(loss), []float64{3}, []float64{0}, ""},
 		"worse once":      {cpuFigure, []float64{10, 10, 10}, []float64{30, 11, 11}, ""},
-		"either is worse": {cpuFigure, []float64{1, 1, 1, 1, 9}, []float64{9, 9, 9, 9, 1}, ""},
+		"either is worse": {cpuFigure, []float64{1, 9}, []float64{9, 1}, ""},
+		"better once":     {cpuFigure, []float64{1, 1, 1, 9, 1, 1, 1, 1}, []float64{9, 9, 9, 1, 9, 9, 9, 9}, "worse"},
 		"mostly worse":    {cpuFigure, slices.Repeat([]float64{1}, 7), []float64{9, 1, 9, 9, 9, 9, 9}, "worse"},
 		"worse every other time": {cpuFigure, slices.Repeat([]float64{1}, roundsMax),
 			slices.Repeat([]float64{9, 1}, roundsMax), ""},
@@ -118,7 +119,7 @@ func TestChanceRarelyMakesAnEqualBuildWorse(t *testing.T) {
 			alarms++
 		}
 	}
-	if alarms > trials*2/1000 {
+	if alarms > trials*3/1000 {
 		t.Errorf("%d of %d trials are worse", alarms, trials)
 	}
 }
