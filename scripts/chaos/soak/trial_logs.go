@@ -18,7 +18,7 @@ const (
 	fillersPerPartition, fillerBytes, fillerKeys = 100, 10_000, 100
 )
 
-const historyParts = 4
+const historyParts, segmentBytesMin = 4, 256 << 10
 
 // logShape is what has happened to a log before its readers start. Each function may be nil.
 type logShape struct {
@@ -73,11 +73,13 @@ func (f *flow) prepare() error {
 func (f *flow) create(shape logShape) error {
 	settings := map[string]string{}
 	maps.Copy(settings, shape.settings)
+	segmentBytes := max(f.history()*f.size/100, segmentBytesMin)
 	if f.size > 1e6 {
 		settings["max.message.bytes"] = fmt.Sprint(largeBatchBytes)
+		segmentBytes = segmentBytesMin // a partition may get none of the few messages, so its fillers must seal a segment
 	}
 	if shape.shortSegments {
-		settings["segment.bytes"] = fmt.Sprint(max(f.history()*f.size/100, 256<<10))
+		settings["segment.bytes"] = fmt.Sprint(segmentBytes)
 	}
 	err := eventually(f.ctx, func(ctx context.Context) error { return f.driver.create(ctx, f) })
 	if err == nil && len(settings) > 0 {
