@@ -60,12 +60,13 @@ func (a *attempt) stored() bool {
 // alone says that no other batch is in flight.
 func (p *producer) start(b *batch, sequence int32, alone bool) *attempt {
 	s, router := p.s, p.s.cfg.Route
-	leader, err := p.leader()
+	leader, release, err := p.awaitLeader(b)
 	ctx, cancel := router.Attempt(s.ctx, p.o.topicPartition(), leader, attemptTimeout)
 	a := &attempt{done: make(chan struct{})}
 	end := func(refused []int, err error) {
 		a.refused, a.err = refused, router.CallError(err, nil)
 		cancel()
+		release()
 		close(a.done)
 	}
 	var req appendRequest

@@ -12,7 +12,7 @@ const (
 	// brokerBytes bounds all outboxes of a broker without a memory limit. One outbox may use 1/outboxShare of the bound.
 	brokerBytes, outboxShare = 128 << 20, 16
 	// entryBytes is the memory of an entry, its receipt and an empty message.
-	entryBytes = 256
+	entryBytes = 272
 	poolName   = "amqp_unconfirmed_messages"
 	// blockedAfter is how long a publisher waits for memory before it is told. Shorter waits are ordinary flow control.
 	blockedAfter = time.Second

@@ -243,11 +243,26 @@ func forRouting(m *mq.Message, keepCC bool) *mq.Message {
 func (s *Service) sendLetters(ctx context.Context, letters []letter) *collector {
 	c := &collector{ctx: ctx, errs: make([]error, len(letters)), done: make(chan struct{})}
 	c.letters, c.stored = letters, make([]atomic.Bool, len(letters))
+	shared := s.newFanOut(sizeOfLetters(letters))
 	for i, l := range letters {
 		r := &receipt{publisher: c, sequence: uint64(i), due: l.due || l.overLimit}
-		s.send(l.message, []mq.Destination{l.Destination}, r)
+		r.left.Store(1)
+		size := l.message.Size() + entryBytes
+		s.sendCopy(entry{Destination: l.Destination, message: l.message, receipt: r, size: size, fanOut: shared})
 	}
 	return c
+}
+
+// sizeOfLetters returns the bytes of the messages, and those of all their copies. The copies of a message are adjacent.
+func sizeOfLetters(letters []letter) (messages, copies int) {
+	for i, l := range letters {
+		size := l.message.Size()
+		copies += size
+		if i == 0 || l.message != letters[i-1].message {
+			messages += size
+		}
+	}
+	return messages, copies
 }
 
 // collector is the publisher of dead letters.

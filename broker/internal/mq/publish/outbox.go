@@ -72,6 +72,7 @@ type entry struct {
 	message *mq.Message
 	receipt *receipt
 	size    int
+	fanOut  *fanOut // nil unless the copy belongs to a large fan-out
 }
 
 // address names a partition of a durable queue, or one tenant's volatile queues on another broker.
@@ -129,8 +130,9 @@ func (s *Service) add(e entry) error {
 		o = s.newOutbox(addressOf(e.Queue))
 	}
 	o.waiting = append(o.waiting, e)
-	s.charge(e.receipt.holder, e.size)
-	o.waitingBytes, o.bytes, s.bytes = o.waitingBytes+e.size, o.bytes+e.size, s.bytes+e.size
+	charge := e.count(1)
+	s.charge(e.receipt.holder, charge)
+	o.waitingBytes, o.bytes, s.bytes = o.waitingBytes+e.size, o.bytes+e.size, s.bytes+charge
 	if o.gate.Arrived(); !o.running {
 		o.running = true
 		s.wg.Go(func() { s.run(o) })
@@ -196,6 +198,7 @@ func (s *Service) waiting(o *outbox) (entries, bytes int) {
 }
 
 // take removes the first entries, up to most bytes but at least one. It returns nil unless least bytes are waiting.
+// A caller with batches in flight passes a least above 0, and gets no copies of a large fan-out.
 func (s *Service) take(o *outbox, least, most int) []entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -207,6 +210,9 @@ func (s *Service) take(o *outbox, least, most int) []entry {
 		bytes += o.waiting[n].size
 	}
 	taken := o.waiting[:n:n]
+	if least > 0 && inFanOut(taken) {
+		return nil
+	}
 	o.waiting, o.waitingBytes = o.waiting[n:], o.waitingBytes-bytes
 	o.taken += int64(n)
 	return taken
@@ -221,12 +227,14 @@ func (s *Service) finish(o *outbox, entries []entry, err error) {
 	defer s.freed.Notify()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	run := 0 // the bytes of adjacent entries with one holder
-	for i, e := range entries {
-		run += e.size
+	run := 0 // the change of the charge for adjacent entries with one holder
+	for i := range entries {
+		e := &entries[i]
+		o.bytes -= e.size
+		run += e.count(-1)
 		if i+1 == len(entries) || entries[i+1].receipt.holder != e.receipt.holder {
-			s.charge(e.receipt.holder, -run)
-			o.bytes, s.bytes, run = o.bytes-run, s.bytes-run, 0
+			s.charge(e.receipt.holder, run)
+			s.bytes, run = s.bytes+run, 0
 		}
 	}
 }

@@ -2,7 +2,8 @@
 //
 // Copies wait in an outbox: one for each partition of a durable queue, and one for each tenant's volatile queues on
 // each other broker. A goroutine sends what has collected there, so batches grow with the load. A small batch
-// for a durable queue waits up to 5 ms for the senders of the previous one: see producer.linger.
+// for a durable queue waits up to 5 ms for the senders of the previous one: see producer.linger. The copies of a
+// large fan-out are written a few at a time: see fanout.go.
 package publish
 
 import (
@@ -75,6 +76,8 @@ type Service struct {
 	stream uint64        // see enqueueRequest
 	serial atomic.Uint64 // of the latest enqueueRequest
 	turns  sync.Map      // chan struct{} by api.BrokerID; see awaitTurn
+
+	windows sync.Map // *semaphore.Weighted by api.BrokerID; see awaitWindow
 
 	mu       sync.Mutex // is never held during a call to a Publisher
 	outboxes map[address]*outbox
@@ -238,12 +241,17 @@ func (s *Service) checkSchema(ctx context.Context, m *mq.Message, d mq.Destinati
 // send starts to store a message in queues. It applies no backpressure.
 func (s *Service) send(m *mq.Message, to []mq.Destination, r *receipt) {
 	r.left.Store(int32(len(to)))
-	size := m.Size() + entryBytes
+	size := m.Size()
+	shared := s.newFanOut(size, size*len(to))
 	for _, d := range to {
-		if d.Queue.Topic == "" && d.Queue.Home == s.cfg.Route.ID {
-			r.done(s.enqueue(d.Queue.Name, d.Queue.ID, mq.Arrival{Message: m, Delay: d.Delay}))
-		} else if err := s.add(entry{Destination: d, message: m, receipt: r, size: size}); err != nil {
-			r.done(err)
-		}
+		s.sendCopy(entry{Destination: d, message: m, receipt: r, size: size + entryBytes, fanOut: shared})
+	}
+}
+
+func (s *Service) sendCopy(e entry) {
+	if q := e.Queue; q.Topic == "" && q.Home == s.cfg.Route.ID {
+		e.receipt.done(s.enqueue(q.Name, q.ID, mq.Arrival{Message: e.message, Delay: e.Delay}))
+	} else if err := s.add(e); err != nil {
+		e.receipt.done(err)
 	}
 }
