@@ -17,20 +17,21 @@ func TestTheCopiesOfALargeFanOutTakeTurnsAndKeepTheirPlaces(t *testing.T) {
 	var mu sync.Mutex
 	var a *conn
 	waiting, begun := map[string]mq.Name{}, []mq.Name(nil) // waiting is by topic
-	beforeEncoding := func(_, topic string) {
+	begin := func(topic string) (earlier []mq.Name) {
 		mu.Lock()
 		defer mu.Unlock()
-		name, found := waiting[topic]
-		if !found {
-			return
+		if name, found := waiting[topic]; found {
+			delete(waiting, topic)
+			earlier, begun = begun, append(begun, name)
 		}
-		for _, earlier := range begun {
+		return earlier
+	}
+	beforeEncoding := func(_, topic string) {
+		for _, earlier := range begin(topic) {
 			if s, err := a.status(earlier); err != nil || s.Ready < 2 {
-				t.Errorf("the copy for %s begins while %s has %d messages: %v", name.Name, earlier.Name, s.Ready, err)
+				t.Errorf("the copy for %s begins while %s has %d messages: %v", topic, earlier.Name, s.Ready, err)
 			}
 		}
-		delete(waiting, topic)
-		begun = append(begun, name)
 	}
 	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
 		cfg.Memory.LimitBytes = 256 << 20
