@@ -23,7 +23,9 @@ func (s *Service) stalledQueues(n int) (to []mq.Destination) {
 func TestALargeFanOutLeavesRoomForOtherPublishers(t *testing.T) {
 	const queues = 100
 	for name, send := range map[string]func(*Service, *mq.Message, []mq.Destination){
-		"publication": func(s *Service, m *mq.Message, to []mq.Destination) { s.send(m, to, &receipt{holder: &mq.Holder{}}) },
+		"publication": func(s *Service, m *mq.Message, to []mq.Destination) {
+			s.send(m, to, &receipt{holder: &mq.Holder{}})
+		},
 		"dead letter": func(s *Service, m *mq.Message, to []mq.Destination) {
 			var letters []letter
 			for _, d := range to {
