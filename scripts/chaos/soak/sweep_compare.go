@@ -107,8 +107,7 @@ func (s *suspect) weigh(results pairedRuns) {
 	}
 }
 
-// compareBuilds returns the figures in which the candidate is worse. Such a figure has enough evidence, and its median
-// exceeds the tolerance. With an error, the trial has no verdict.
+// compareBuilds returns the figures in which the candidate is worse. With an error, the trial has no verdict.
 func compareBuilds(runRound func(round int) (pairedRuns, error)) (worse, _ error) {
 	var rounds []pairedRuns
 	var suspects []suspect
@@ -130,7 +129,7 @@ func compareBuilds(runRound func(round int) (pairedRuns, error)) (worse, _ error
 	}
 	for _, s := range suspects {
 		if s.evidence == evidenceEnough {
-			worse = errors.Join(worse, s.verdict(rounds))
+			worse = errors.Join(worse, s.describe(rounds))
 		}
 	}
 	return worse, nil
@@ -145,15 +144,11 @@ func suspectsOf(results pairedRuns) (suspects []suspect) {
 	return suspects
 }
 
-// verdict returns nil if the medians are within the tolerance.
-func (t tolerance) verdict(rounds []pairedRuns) error {
+func (t tolerance) describe(rounds []pairedRuns) error {
 	var before, now []float64
 	for _, results := range rounds {
 		before = append(before, results[releaseBuild].Figures[t.figure])
 		now = append(now, results[candidateBuild].Figures[t.figure])
-	}
-	if !t.exceeded(medianOf(before), medianOf(now), 1) {
-		return nil
 	}
 	text := fmt.Sprintf("WORSE: %s: %v, and %v on the release", t.figure, now, before)
 	if example := rounds[0][candidateBuild].Examples[t.figure]; example != "" {
@@ -161,5 +156,3 @@ func (t tolerance) verdict(rounds []pairedRuns) error {
 	}
 	return errors.New(text)
 }
-
-func medianOf(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }

@@ -87,7 +87,7 @@ func TestCompareBuilds(t *testing.T) {
 		"mostly worse":    {cpuFigure, slices.Repeat([]float64{1}, 7), []float64{9, 1, 9, 9, 9, 9, 9}, "worse"},
 		"worse every other time": {cpuFigure, slices.Repeat([]float64{1}, roundsMax),
 			slices.Repeat([]float64{9, 1}, roundsMax), ""},
-		"slightly worse":       {cpuFigure, []float64{10, 10, 10, 10, 10}, []float64{17, 14, 14, 14, 14}, ""},
+		"slightly worse":       {cpuFigure, []float64{10, 10, 10, 10, 10}, []float64{17, 14, 14, 14, 14}, "worse"},
 		"worse under any load": {cpuFigure, []float64{2, 20, 2, 9, 2}, []float64{6, 30, 6, 20, 6}, "worse"},
 		"a failed run":         {cpuFigure, []float64{1}, []float64{failed}, "error"},
 		"a failed repetition":  {cpuFigure, []float64{1, 1}, []float64{9, failed}, "error"},
