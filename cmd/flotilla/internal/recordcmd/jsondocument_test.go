@@ -125,6 +125,16 @@ func TestPiecesKeepValuesBesideTextThatWillBeRejected(t *testing.T) {
 	}
 }
 
+func TestPiecesKeepValuesBeforeOneThatTextInterrupts(t *testing.T) {
+	const input, want = "{\n\"a\": 1\n}\n{\nretrying\n}\n", `1:{"a":1} ! 4:{ 5:retrying 6:} `
+	for _, o := range []ProduceOptions{autoOptions(), fileOptions("", input)} {
+		o.key.jsonField = "a"
+		if got := piecesOf(input, o); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestPiecesBeyondTheLookahead(t *testing.T) {
 	const elements = lookaheadBytesMax/1000 + 10
 	array := "[\n" + strings.Repeat(`"`+strings.Repeat("x", 1000)+"\",\n", elements) + "{\n}\n]\n"

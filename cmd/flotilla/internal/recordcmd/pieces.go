@@ -148,6 +148,8 @@ func (r *pieceReader) decide() error {
 		r.json = r.options.newJSONReader(&r.lines)
 	case spansLines && !errors.Is(err, errNotJSON):
 		return err
+	case probe.passesText && probe.hadValue: // as lines, the whole values before the mistake would be rejected too
+		r.json = r.options.newJSONReader(&r.lines)
 	case !r.isLog && probe.hadValue && errors.Is(err, errCutOff) && !claimsJSON: // it fails after its whole values
 		r.json = r.options.newJSONReader(&r.lines)
 	case !errors.Is(err, errNotJSON):
