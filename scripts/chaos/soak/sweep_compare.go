@@ -25,7 +25,7 @@ type tolerance struct {
 
 var tolerances = []tolerance{
 	{string(failure), 1, 3},
-	{string(disconnection), 1, 1},
+	{string(disconnection), 0.5, 1},
 	{string(duplicate), 1, 3},
 	{string(loss), 0, 0},
 	{completionFigure, 0.5, 1.5},
@@ -126,6 +126,9 @@ func compareBuilds(runRound func(round int) (pairedRuns, error)) (worse, _ error
 			suspects = suspectsOf(results)
 		}
 		rounds = append(rounds, results)
+		if _, lost := results.figure(string(loss)); lost > 0 { // once is enough, and the logs must stay
+			return tolerance{figure: string(loss)}.describe(rounds), nil
+		}
 	}
 	for _, s := range suspects {
 		if s.evidence == evidenceEnough {
@@ -151,7 +154,7 @@ func (t tolerance) describe(rounds []pairedRuns) error {
 		now = append(now, results[candidateBuild].Figures[t.figure])
 	}
 	text := fmt.Sprintf("WORSE: %s: %v, and %v on the release", t.figure, now, before)
-	if example := rounds[0][candidateBuild].Examples[t.figure]; example != "" {
+	if example := rounds[len(rounds)-1][candidateBuild].Examples[t.figure]; example != "" {
 		text += "; such as: " + example
 	}
 	return errors.New(text)

@@ -92,6 +92,7 @@ func TestCompareBuilds(t *testing.T) {
 		"a failed run":         {cpuFigure, []float64{1}, []float64{failed}, "error"},
 		"a failed repetition":  {cpuFigure, []float64{1, 1}, []float64{9, failed}, "error"},
 		"unfinished on both":   {completionFigure, []float64{1000}, []float64{1000}, "error"},
+		"a single loss":        {string(loss), []float64{0}, []float64{1}, "worse"},
 		"losses on both":       {string(loss), []float64{3}, []float64{3}, "error"},
 	} {
 		ran := 0
