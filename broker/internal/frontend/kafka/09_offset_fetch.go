@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,8 +17,11 @@ import (
 // repetitionsMax bounds the repeated partitions that one request gets answers for. Each can have large metadata.
 const repetitionsMax = 1000
 
-func (s *service) offsetFetch(ctx context.Context, _ *request, req *kmsg.OffsetFetchRequest) reply {
+func (s *service) offsetFetch(ctx context.Context, r *request, req *kmsg.OffsetFetchRequest) reply {
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
+	if c := r.conn.client(); strings.Contains(c.Software+c.Version, "rdkafka") {
+		defer askToRetry(resp)
+	}
 	if req.Version < 8 {
 		s.offsetFetchOne(ctx, req, resp)
 		return resp
@@ -39,6 +43,31 @@ func (s *service) offsetFetch(ctx context.Context, _ *request, req *kmsg.OffsetF
 		resp.Groups[i] = s.groupOffsets(ctx, g, req, &names, &repetitions)
 	})
 	return resp
+}
+
+// askToRetry replaces the errors that name a missing coordinator. After those, librdkafka does not ask again, and
+// reads nothing of its partitions until the next rebalance, which a change of coordinator does not cause here. Its
+// heartbeats find the new coordinator meanwhile.
+func askToRetry(resp *kmsg.OffsetFetchResponse) {
+	replace := func(code *int16) {
+		if *code == errNotCoordinator || *code == errCoordinatorNotAvailable {
+			*code = errCoordinatorLoading
+		}
+	}
+	replace(&resp.ErrorCode)
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			replace(&t.Partitions[i].ErrorCode)
+		}
+	}
+	for i := range resp.Groups {
+		replace(&resp.Groups[i].ErrorCode)
+		for _, t := range resp.Groups[i].Topics {
+			for j := range t.Partitions {
+				replace(&t.Partitions[j].ErrorCode)
+			}
+		}
+	}
 }
 
 // offsetFetchOne answers the versions with one group.

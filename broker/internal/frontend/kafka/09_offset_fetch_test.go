@@ -43,3 +43,45 @@ func TestOffsetFetchRepeatsPartitionsUpToALimit(t *testing.T) {
 		t.Errorf("%d offsets, want %d", answered, want)
 	}
 }
+
+// withoutCoordinator refuses to read offsets.
+type withoutCoordinator struct {
+	*fakeBroker
+	code api.Code
+}
+
+func (b withoutCoordinator) FetchOffsets(context.Context, string, []api.TopicPartition) ([]api.OffsetCommit, error) {
+	return nil, api.Errorf(b.code, "there is an election")
+}
+
+func TestOffsetFetchAsksOnlyLibrdkafkaToRetry(t *testing.T) {
+	for _, c := range []struct {
+		software, version string
+		code              api.Code
+		want              int16
+	}{
+		{"librdkafka", "2.8.0", api.CodeNotCoordinator, errCoordinatorLoading},
+		{"confluent-kafka-python", "2.8.0-rdkafka-2.8.0", api.CodeShuttingDown, errCoordinatorLoading},
+		{"librdkafka", "2.8.0", api.CodeGroupNotAuthorized, errGroupAuthorizationFailed},
+		{javaClient, "4.0.0", api.CodeNotCoordinator, errNotCoordinator},
+	} {
+		_, addr := serve(t, withoutCoordinator{newFake(), c.code}, Options{})
+		w, hello := dial(t, addr), versionsRequest(3)
+		hello.ClientSoftwareName, hello.ClientSoftwareVersion = c.software, c.version
+		ask[*kmsg.ApiVersionsResponse](w, hello)
+
+		req := kmsg.NewPtrOffsetFetchRequest()
+		req.Version, req.Group = 7, "g"
+		req.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: "orders", Partitions: []int32{0}}}
+		one := ask[*kmsg.OffsetFetchResponse](w, req)
+		req.Version = 8
+		req.Groups = []kmsg.OffsetFetchRequestGroup{{Group: "g",
+			Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: "orders", Partitions: []int32{0}}}}}
+		many := ask[*kmsg.OffsetFetchResponse](w, req).Groups[0]
+		got := [...]int16{one.ErrorCode, one.Topics[0].Partitions[0].ErrorCode, many.ErrorCode,
+			many.Topics[0].Partitions[0].ErrorCode}
+		if got != [...]int16{c.want, c.want, c.want, c.want} {
+			t.Errorf("%+v: the errors are %v", c, got)
+		}
+	}
+}
