@@ -19,6 +19,7 @@ type jsonReader struct {
 	document    *jsonDocument // nil between documents
 	hadDocument bool
 	hadValue    bool // a value of a document has been read
+	hadEnd      bool // a document has been read to its end
 }
 
 // next returns a piece that the caller may keep, with the errors of a lineReader.
@@ -56,7 +57,7 @@ func (j *jsonReader) read() (piece, error) {
 			if err != io.EOF {
 				return p, err
 			}
-			j.document = nil
+			j.document, j.hadEnd = nil, true
 			j.release(false)
 		}
 		line, err := j.lines.next()

@@ -148,7 +148,7 @@ func (r *pieceReader) decide() error {
 		r.json = r.options.newJSONReader(&r.lines)
 	case spansLines && !errors.Is(err, errNotJSON):
 		return err
-	case probe.passesText && probe.hadValue: // as lines, the whole values before the mistake would be rejected too
+	case probe.passesText && probe.hadEnd: // as lines, the whole documents before the mistake would be rejected too
 		r.json = r.options.newJSONReader(&r.lines)
 	case !r.isLog && probe.hadValue && errors.Is(err, errCutOff) && !claimsJSON: // it fails after its whole values
 		r.json = r.options.newJSONReader(&r.lines)
