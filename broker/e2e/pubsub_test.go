@@ -329,8 +329,20 @@ func TestPubSubOrder(t *testing.T) {
 	ids := a.next(s, "1", "2", "3")
 	a.ack(ctx, ids[1:]...)
 	a.nack(ctx, ids[0])
-	a.ack(ctx, a.next(s, "1")...)
-	a.ack(ctx, a.next(s, "2", "3")...)
+	var again []string
+	for len(again) < len(ids) { // the first comes alone, unless the broker has had to wait for memory
+		resp, err := s.Recv()
+		if err != nil {
+			t.Fatalf("after %q: %v", again, err)
+		}
+		for _, m := range resp.GetReceivedMessages() {
+			again = append(again, string(m.GetMessage().GetData()))
+			a.ack(ctx, m.GetAckId())
+		}
+	}
+	if !slices.Equal(again, []string{"1", "2", "3"}) {
+		t.Errorf("the messages come again as %q", again)
+	}
 	if n, err := c.Broker(1).CountMessages(ctx, api.QueueRef{Queue: "orders", Subscription: "billing"}); err != nil ||
 		n != (api.QueueCounts{}) {
 		t.Errorf("there are %+v, %v", n, err)
