@@ -69,18 +69,26 @@ func (find Lookup) CheckRetained(offset int64) (warning string, _ error) {
 	return Deleted(start), nil
 }
 
+// leadingGapMax is how many offsets without a record, such as transaction markers, CheckTime expects at a log's start.
+const leadingGapMax = 64
+
 // CheckTime returns a warning if records from a time on may have been deleted. The timestamps of deleted records are
-// unknown, so it warns if the oldest remaining record is not earlier.
+// unknown, so it warns if the oldest remaining record is not earlier. It looks for that record only if the time leads
+// near the start, because a read of recent records must not depend on the object store.
 func (find Lookup) CheckTime(ms int64) (warning string, _ error) {
 	start, err := find(LogStart)
 	if err != nil || start == 0 || ms > time.Now().UnixMilli() {
 		return "", err
 	}
-	oldest, err := find(0)
-	if err != nil {
+	first, err := find(max(ms, 0))
+	reached := first
+	if err == nil && first < 0 {
+		reached, err = find(LogEnd)
+	}
+	if err != nil || reached-start > leadingGapMax {
 		return "", err
 	}
-	first, err := find(max(ms, 0))
+	oldest, err := find(0)
 	if err != nil || first != oldest {
 		return "", err
 	}

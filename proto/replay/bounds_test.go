@@ -1,6 +1,7 @@
 package replay
 
 import (
+	"errors"
 	"math"
 	"strings"
 	"testing"
@@ -50,6 +51,21 @@ func TestTargetCheck(t *testing.T) {
 		got, err := c.target.Check(c.moves)
 		if err != nil || !strings.Contains(got[0], c.want) || (got[0] == "") != (c.want == "") {
 			t.Errorf("%s: %q, %v; want %q", name, got, err, c.want)
+		}
+	}
+}
+
+// Each record has its offset as its timestamp, and those before offset 500 are in an object store that is down.
+func TestCheckTimeNeedsOnlyItsRange(t *testing.T) {
+	find := Lookup(func(ms int64) (int64, error) {
+		if ms >= 0 && ms < 500 {
+			return 0, errors.New("the store is down")
+		}
+		return logOf(3, 1000)(ms)
+	})
+	for _, ms := range []int64{500, 999, 2000} {
+		if warning, err := find.CheckTime(ms); warning != "" || err != nil {
+			t.Errorf("time %d: %q, %v", ms, warning, err)
 		}
 	}
 }
