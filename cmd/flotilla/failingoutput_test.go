@@ -76,6 +76,15 @@ func TestFailingOutput(t *testing.T) {
 			}
 		}
 	}
+
+	// A worker whose log has no reader ends, instead of failing every message.
+	in.topic("logged", "queue=true")
+	in.produce(cli.ExitOK, recordcmd.ProduceSummary{Topic: "logged", Records: 10}, strings.Repeat("x\n", 10))
+	args := []string{"queue", "receive", "logged", "--brokers", d.grpc, "--", "false"}
+	code := run(ctx, args, strings.NewReader(""), io.Discard, &limitedOutput{err: syscall.EPIPE})
+	if code != cli.ExitFailure || ctx.Err() != nil {
+		t.Errorf("without standard error: exit code %d, %v", code, ctx.Err())
+	}
 }
 
 // checkBrokenPipe runs commands whose reader has gone. Each lets go of its record, and then dies of SIGPIPE.

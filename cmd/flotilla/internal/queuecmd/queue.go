@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -433,8 +434,13 @@ func work(ctx context.Context, a *cli.App, queue string, program []string, o rec
 			return client.Reject(fmt.Errorf("%s has rejected it", program[0]))
 		}
 		if err != nil {
-			cli.Printf(a.Stderr, "flotilla: partition %d, offset %d, delivery %d: %v\n", m.Partition, m.Offset,
-				m.Deliveries, err)
+			logErr := logFailure(a.Stderr, m, err)
+			if errors.Is(logErr, syscall.EPIPE) { // the program shares that output, and would die of SIGPIPE each time
+				printing.Lock()
+				printErr = logErr
+				printing.Unlock()
+				stop()
+			}
 		}
 		return errors.Join(err, writeErr)
 	}
@@ -449,6 +455,14 @@ func work(ctx context.Context, a *cli.App, queue string, program []string, o rec
 			func(q *client.Queue) error { return q.Work(ctx, handle, opts...) })
 	}
 	return errors.Join(err, printErr) // all handlers have returned
+}
+
+// logFailure returns the error of the write.
+func logFailure(stderr io.Writer, m *client.Message, failure error) error {
+	var line bytes.Buffer
+	cli.Printf(&line, "flotilla: partition %d, offset %d, delivery %d: %v\n", m.Partition, m.Offset, m.Deliveries, failure)
+	_, err := stderr.Write(line.Bytes())
+	return err
 }
 
 func queueListCommand(a *cli.App) *cobra.Command {
