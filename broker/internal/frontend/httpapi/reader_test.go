@@ -5,6 +5,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -42,6 +44,31 @@ func TestRetentionPassesTheFirstRead(t *testing.T) {
 			t.Errorf("%q: offset %d, error %v", query, offset, err)
 		}
 	}
+}
+
+// leaderless has no leader for partition 0. The others end at offset 3.
+type leaderless struct{ trimming }
+
+func (b leaderless) ListOffsetAnywhere(
+	ctx context.Context, tp api.TopicPartition, at api.Position,
+) (api.ListedOffset, error) {
+	if tp.Partition == 0 {
+		<-ctx.Done()
+		return api.ListedOffset{}, ctx.Err()
+	}
+	return b.trimming.ListOffsetAnywhere(ctx, tp, at)
+}
+
+func TestCommitHardlyWaitsForALeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		offsets := make([]api.OffsetCommit, 2)
+		offsets[1].Partition, offsets[1].Offset = 1, 4
+		q, began := &request{ctx: t.Context(), broker: leaderless{}}, time.Now()
+		got := q.checkCommits(offsets)
+		if len(got) != 1 || !strings.Contains(got[0], "/1: offset 4 is beyond") || time.Since(began) > time.Second/4 {
+			t.Errorf("got %q after %s", got, time.Since(began))
+		}
+	})
 }
 
 func TestEndsBatch(t *testing.T) {

@@ -65,7 +65,7 @@ func (r *reader) appendWarnings(b []byte) []byte {
 }
 
 // commitCheckTimeout bounds checkCommits, because a commit does not depend on the leaders of its partitions.
-const commitCheckTimeout = 2 * time.Second
+const commitCheckTimeout = 250 * time.Millisecond
 
 // checkCommits warns about offsets outside their partitions. It leaves out partitions that do not answer in time.
 func (q *request) checkCommits(offsets []api.OffsetCommit) []string {
