@@ -34,7 +34,7 @@ func sampleOf(
 	for _, l := range lags {
 		l.findTime(partitions, time.Now())
 	}
-	return lagMemory{keepKnownLag(lags, previous.lags), behind}
+	return lagMemory{lags: keepKnownLag(lags, previous.lags), ages: behind}
 }
 
 func TestUnknownLagIsNotZero(t *testing.T) {

@@ -17,7 +17,8 @@ import (
 
 // A sample of the lag takes three steps, so that abandoned groups neither make it expensive nor crowd it:
 //
-//  1. It counts the records of all running groups, and of the groups that have stopped most recently.
+//  1. It counts the records of all running groups, and of the groups that have stopped most recently. The other stopped
+//     groups take turns, because records can arrive for a job that had none left when it stopped.
 //  2. It keeps metrics.LagsMax of them. Each of the two kinds has half, and what the other leaves.
 //  3. It finds the ages of their first unread records: see ages.go.
 
@@ -32,6 +33,7 @@ const (
 type lagMemory struct {
 	lags []metrics.Lag
 	ages map[api.TopicPartition]*partitionSample
+	turn string // the name from which the stopped groups have their turn
 }
 
 // groupUse is a group that can have lag.
@@ -70,7 +72,12 @@ func (g *Groups) Lags(ctx context.Context) []metrics.Lag {
 	previous := cmp.Or(g.lastSample.Swap(nil), new(lagMemory))
 	running, stopped := g.groupUses()
 	topics := topicSamples{}
-	sortStopped(stopped, previous.lags)
+	inTurn, nextTurn := takeTurn(stopped, previous.turn)
+	var found []metrics.Lag
+	for _, l := range g.furthestBehind(ctx, inTurn, topics) {
+		found = append(found, l.Lag)
+	}
+	sortStopped(stopped, previous.lags, found)
 	chosen := chooseLags(g.furthestBehind(ctx, running, topics), g.firstLags(ctx, stopped, topics))
 	if len(chosen) == 0 {
 		return nil
@@ -83,7 +90,7 @@ func (g *Groups) Lags(ctx context.Context) []metrics.Lag {
 	}
 	lags := keepKnownLag(chosen, previous.lags)
 	slices.SortStableFunc(lags, func(x, y metrics.Lag) int { return cmp.Compare(y.Records, x.Records) })
-	g.lastSample.Store(&lagMemory{lags: slices.Clone(lags), ages: behind})
+	g.lastSample.Store(&lagMemory{lags: slices.Clone(lags), ages: behind, turn: nextTurn})
 	return lags
 }
 
@@ -116,12 +123,25 @@ func (g *Groups) furthestBehind(ctx context.Context, uses []groupUse, topics top
 	return kept
 }
 
-// sortStopped puts the groups first that had the largest lags in the previous sample, so that their alerts go on. The
-// groups that were used last follow.
-func sortStopped(uses []groupUse, previous []metrics.Lag) {
+// takeTurn sorts groups by name, and returns up to metrics.LagsMax from a name on. next begins the following turn.
+func takeTurn(uses []groupUse, from string) (turn []groupUse, next string) {
+	slices.SortFunc(uses, func(x, y groupUse) int { return cmp.Compare(x.name, y.name) })
+	first, _ := slices.BinarySearchFunc(uses, from, func(u groupUse, name string) int { return cmp.Compare(u.name, name) })
+	turn = uses[first:]
+	if len(turn) <= metrics.LagsMax {
+		return turn, ""
+	}
+	return turn[:metrics.LagsMax], turn[metrics.LagsMax].name
+}
+
+// sortStopped puts the groups first that have the largest of the known lags, so that their alerts begin and go on. The
+// groups that were used last follow. Each list of lags is in descending order.
+func sortStopped(uses []groupUse, known ...[]metrics.Lag) {
 	behind := map[string]int64{}
-	for _, l := range previous[:min(len(previous), metrics.LagsMax/4)] {
-		behind[l.Group] = max(behind[l.Group], l.Records)
+	for _, lags := range known {
+		for _, l := range lags[:min(len(lags), metrics.LagsMax/4)] {
+			behind[l.Group] = max(behind[l.Group], l.Records)
+		}
 	}
 	slices.SortFunc(uses, func(x, y groupUse) int {
 		return cmp.Or(cmp.Compare(behind[y.name], behind[x.name]), y.last.Compare(x.last), cmp.Compare(x.name, y.name))
