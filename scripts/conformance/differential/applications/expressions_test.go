@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"testing"
 
 	"github.com/flotilla-log/flotilla/scripts/conformance/differential/harness"
 )
@@ -38,8 +39,9 @@ func (s *session) observe(call harness.Call) (lines []string, err error) {
 }
 
 var (
+	otherScenario = regexp.MustCompile(`n[0-9a-z]{8}x[0-9]{6}`)
 	// foreign matches the resources of other scenarios, and the internal topics.
-	foreign    = regexp.MustCompile(`n[0-9a-z]{8}x[0-9]{6}|__[a-z]`)
+	foreign    = regexp.MustCompile(otherScenario.String() + `|__[a-z]`)
 	timestamps = regexp.MustCompile(`\b[0-9]{13}\b`)
 	// chosen matches the fields whose values a server chooses. Only whether they have a value is compared.
 	chosen = regexp.MustCompile(`(?i)^(.*epoch|(cluster|consumer|member|producer|coordinator|controller|leader|` +
@@ -78,10 +80,22 @@ func render(value any) string {
 func renderField(name string, value any) string {
 	text := render(value)
 	absent := slices.Contains([]string{"", "null", "-1", "nobody"}, text) || strings.HasPrefix(text, "error ")
-	if absent || !chosen.MatchString(name) || strings.HasPrefix(text, "{") || foreign.MatchString(text) {
+	if absent || !chosen.MatchString(name) || strings.HasPrefix(text, "{") || otherScenario.MatchString(text) {
 		return text
 	}
 	return "*"
+}
+
+// The IDs of members and clusters are random text in Base64, of which one in 500 has the prefix of an internal topic.
+func TestRenderKeepsMemberWithUnderscoresInItsID(t *testing.T) {
+	members := []any{
+		map[string]any{"consumerId": "q3Zk__bT0aGx1vPo9LmN2w"},
+		map[string]any{"name": "__consumer_offsets"},
+		map[string]any{"id": "nmyfmwauix000029t"},
+	}
+	if got, want := render(members), "[{consumerId=*}]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
 }
 
 // wrap breaks a text into lines that fit a trace file.
