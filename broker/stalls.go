@@ -53,6 +53,9 @@ func (b *Broker) localStalls() (warnings []string) {
 				warnings = append(warnings, stallWarning(h.TP, stall))
 			}
 		}
+		if warning := h.RetentionWarning(); warning != "" {
+			warnings = append(warnings, warning)
+		}
 	}
 	slices.Sort(warnings)
 	if more := len(warnings) - stallsMax; more > 0 {

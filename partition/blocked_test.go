@@ -1,0 +1,41 @@
+package partition
+
+import (
+	"testing"
+
+	"github.com/flotilla-log/flotilla/proto/record"
+)
+
+// backlogMachine is a Keeper that needs so many records, from one offset on.
+type backlogMachine struct {
+	wordMachine
+	backlog int64
+}
+
+func (m *backlogMachine) LargestBacklog(record.Offset, bool) int64 { return m.backlog }
+
+func TestRetentionBlocked(t *testing.T) {
+	for name, tc := range map[string]struct {
+		oldest, backlog, retention int64
+		blocked                    bool
+	}{
+		"one old message":    {3, 1, 8 << 10, true},
+		"a backlog":          {3, 97, 8 << 10, false},
+		"within retention":   {3, 1, 1 << 20, false},
+		"one recent message": {90, 1, 8 << 10, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := &backlogMachine{backlog: tc.backlog}
+			m.unsettled.Store(tc.oldest)
+			c := newCluster(t, 1, func(cfg *Config) {
+				cfg.Machine, cfg.Settings.KeepUnsettled = m, true
+				cfg.Settings.SegmentBytes, cfg.Settings.RetentionBytes = 4<<10, tc.retention
+			})
+			c.fill(100, 300)
+			oldest, bytes := c.leader().rep.RetentionBlocked()
+			if (bytes > 0) != tc.blocked || tc.blocked && (oldest != 3 || bytes < 20<<10) {
+				t.Errorf("%d bytes stay behind offset %d", bytes, oldest)
+			}
+		})
+	}
+}
