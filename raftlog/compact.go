@@ -56,6 +56,28 @@ func (l *Log) Condense(
 		&rewriter{log: l, edit: edit, pace: func(n int) error { return pace(ctx, n) }, condenses: true})
 }
 
+// CondenseCommands is Condense for a log with a state machine. A command that follows a gap in the same term joins the
+// gap, unless keep returns true for it. Markers stay, so aborted records need not have gone.
+func (l *Log) CondenseCommands(
+	ctx context.Context, first, last Index, edit func(batch []byte) ([]byte, error), keep func(command []byte) bool,
+	pace func(ctx context.Context, bytes int) error,
+) (saved int64, err error) {
+	return l.rewrite(first, last,
+		&rewriter{log: l, edit: edit, pace: func(n int) error { return pace(ctx, n) }, condenses: true, keepCommand: keep})
+}
+
+// CondensedEnd follows the last offset of the condensed segments. It is 0 if there are none.
+func (l *Log) CondensedEnd() record.Offset {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	for _, s := range slices.Backward(l.segs) {
+		if s.header.condensed() {
+			return s.next
+		}
+	}
+	return 0
+}
+
 func (l *Log) rewrite(first, last Index, r *rewriter) (saved int64, err error) {
 	l.rewriting.Lock()
 	defer l.rewriting.Unlock()
@@ -103,6 +125,8 @@ type rewriter struct {
 	edit      func([]byte) ([]byte, error)
 	pace      func(int) error
 	condenses bool
+	// keepCommand is that of CondenseCommands. If it is nil, all commands stay.
+	keepCommand func([]byte) bool
 
 	from   Index // edit leaves the batches before it as they are
 	seg    *segment
@@ -271,9 +295,7 @@ func (r *rewriter) copy(f frame) error {
 			e = *edited
 		}
 	}
-	// A marker at the end stays: it may be the end of the log, which some clients cannot reach by an empty batch.
-	marker := f.batch.Attributes.IsControl() && f.after < r.old[len(r.old)-1].next
-	goes := r.condenses && f.accepted() && (marker || record.CountOf(e.Data) == 0)
+	goes := r.condenses && r.goes(f, &e)
 	if !goes || !r.gap.takes(f) {
 		if err := r.endGap(); err != nil {
 			return err
@@ -284,6 +306,19 @@ func (r *rewriter) copy(f frame) error {
 		return nil
 	}
 	return r.queue(e)
+}
+
+// goes reports whether an entry, as it is after the edit, becomes a part of a gap.
+func (r *rewriter) goes(f frame, e *raft.Log) bool {
+	switch {
+	case !f.accepted(): // a gap needs an offset, so a command cannot begin one
+		command := e.Type == raft.LogCommand && len(e.Data) > 0 && !IsBatch(e.Type, e.Data)
+		return command && r.keepCommand != nil && r.gap.takes(f) && !r.keepCommand(e.Data)
+	case record.CountOf(e.Data) == 0:
+		return true
+	}
+	// A marker at the end stays: it may be the end of the log, which some clients cannot reach by an empty batch.
+	return r.keepCommand == nil && f.batch.Attributes.IsControl() && f.after < r.old[len(r.old)-1].next
 }
 
 // endGap queues the gap, if there is one.

@@ -17,6 +17,7 @@ type SealedFiles struct {
 	Between    [][]byte
 	Compaction Compaction
 	Segments   []SealedFile // oldest first; none: there is nothing to take over
+	Condensed  bool         // some of them may have gaps
 }
 
 // SealedFile is a segment as it was when it was listed. Compaction may have replaced it since.
@@ -61,6 +62,7 @@ func (l *Log) listSealed() (out SealedFiles, begin Index, ends []Index) {
 			break
 		}
 		segments = append(segments, SealedFile{First: s.header.first, Salt: s.header.salt, Bytes: s.end})
+		out.Condensed = out.Condensed || s.header.condensed()
 		if l.hasCheckpoint(s.last) {
 			out.Segments, ends = segments, append(ends, s.last)
 		}

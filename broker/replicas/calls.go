@@ -103,6 +103,8 @@ type Status struct {
 	Clean         record.Offset // it was compacted up to here
 	Indexing      bool          // its key index is not ready
 	Gaps          record.Gaps   // of recoveries; only a leader tells them
+	AppliedIndex  uint64        // 0 from older releases
+	CondensedEnd  record.Offset // records before it may have been removed
 }
 
 func statusFields(f *calls.Fields, s *Status) {
@@ -119,6 +121,8 @@ func statusFields(f *calls.Fields, s *Status) {
 	gaps := s.Gaps.Known()
 	calls.List(f, &gaps, calls.Int[record.Offset])
 	copy(s.Gaps[:], gaps)
+	calls.Uint(f, &s.AppliedIndex)
+	calls.Int(f, &s.CondensedEnd)
 }
 
 func (m *Manager) onStatus(_ context.Context, names []Name) ([]Status, error) {
@@ -146,7 +150,7 @@ func (h *Replica) Status() Status {
 	return Status{
 		Open: s.Err == nil, Leads: s.Ready, Stopping: declines, Full: r.StorageFull() != nil,
 		LastIndex: s.LastIndex, LogStart: s.LogStart, HighWatermark: s.HighWatermark, Bytes: s.Bytes, Clean: s.Clean,
-		Indexing: keys.Enabled && !keys.Ready, Gaps: gaps,
+		Indexing: keys.Enabled && !keys.Ready, Gaps: gaps, AppliedIndex: s.AppliedIndex, CondensedEnd: r.CondensedEnd(),
 	}
 }
 

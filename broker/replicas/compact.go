@@ -24,12 +24,14 @@ type Compaction struct {
 
 // compactLoop compacts until the broker stops.
 func (m *Manager) compactLoop() {
+	expiries := expiries{m: m}
 	for m.ctx.Err() == nil {
 		worked := false
 		if m.cfg.Metadata.Level() >= feature.Compaction { // an older broker could not replay what is left
 			worked = m.compactAll()
 			_ = m.cfg.Panics.Run(panics.Background, "compaction horizon", m.agreeOnClean)
 		}
+		expiries.round()
 		if !worked && m.sleep(m.cfg.Compaction.Every) != nil {
 			return
 		}
@@ -82,6 +84,12 @@ func (h *Replica) backlog(r *partition.Replica) (b partition.Backlog) {
 func (m *Manager) compactReplica(h *Replica, r *partition.Replica) bool {
 	began := time.Now()
 	done, err := r.Compact(m.ctx, m.cfg.Compaction.MemoryBytes, m.compactPace(h))
+	m.notePass(h, began, done, err)
+	return err == nil
+}
+
+// notePass counts and logs a pass of compaction or expiry.
+func (m *Manager) notePass(h *Replica, began time.Time, done partition.Compacted, err error) {
 	m.cfg.Metrics.CompactedRecords.Add(float64(done.Records))
 	m.cfg.Metrics.CompactedBytes.Add(float64(max(done.Bytes, 0))) // a pass can make the log larger
 	switch {
@@ -90,6 +98,8 @@ func (m *Manager) compactReplica(h *Replica, r *partition.Replica) bool {
 			"took", time.Since(began))
 	case errors.Is(err, partition.ErrNotCompacted), errors.Is(err, errBeingCopied), errors.Is(err, partition.ErrClosed),
 		errors.Is(err, partition.ErrFailed), errors.Is(err, raftlog.ErrPinned), m.ctx.Err() != nil:
+	case errors.Is(err, partition.ErrNotExpired):
+		m.log.Debug("settled records stay for now", "partition", h.name, "error", err)
 	case errors.Is(err, partition.ErrTooLarge), errors.Is(err, raftlog.ErrTooLarge): // the next pass would fail, too
 		m.cfg.Metrics.CompactionFailures.Inc()
 		m.log.Error("compaction is suspended", "partition", h.name, "error", err)
@@ -98,7 +108,6 @@ func (m *Manager) compactReplica(h *Replica, r *partition.Replica) bool {
 		m.cfg.Metrics.CompactionFailures.Inc()
 		m.log.Warn("compaction was interrupted; will retry", "partition", h.name, "error", err)
 	}
-	return err == nil
 }
 
 // compactPace returns what waits, during one pass, for as long as reading or writing so many bytes may take.
@@ -200,20 +209,29 @@ func (m *Manager) leastClean(
 		if server.ID == s.LocalID {
 			continue
 		}
-		if err := silent[server.Address]; err != nil {
-			return 0, err
-		}
-		ctx, cancel := context.WithTimeout(m.ctx, m.cfg.Timing.CallTimeout)
-		list, err := StatusMethod.Call(ctx, m.cfg.Transport, server.Address, []Name{{h.Group, string(server.ID)}})
-		cancel()
+		other, err := m.statusOf(h, server, silent)
 		if err != nil {
-			silent[server.Address] = err
 			return 0, err
 		}
-		if len(list) != 1 || !list[0].Open {
-			return 0, api.Errorf(api.CodeLeaderNotAvailable, "replica %s is not open", server.ID)
-		}
-		upTo = min(upTo, list[0].Clean)
+		upTo = min(upTo, other.Clean)
 	}
 	return upTo, nil
+}
+
+// statusOf asks another replica of a partition, unless its broker is in silent. It fails if the replica is not open.
+func (m *Manager) statusOf(h *Replica, server raft.Server, silent map[raft.ServerAddress]error) (Status, error) {
+	if err := silent[server.Address]; err != nil {
+		return Status{}, err
+	}
+	ctx, cancel := context.WithTimeout(m.ctx, m.cfg.Timing.CallTimeout)
+	defer cancel()
+	list, err := StatusMethod.Call(ctx, m.cfg.Transport, server.Address, []Name{{h.Group, string(server.ID)}})
+	if err != nil {
+		silent[server.Address] = err
+		return Status{}, err
+	}
+	if len(list) != 1 || !list[0].Open {
+		return Status{}, api.Errorf(api.CodeLeaderNotAvailable, "replica %s is not open", server.ID)
+	}
+	return list[0], nil
 }

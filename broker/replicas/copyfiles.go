@@ -74,6 +74,7 @@ func sealedFilesFields(f *calls.Fields, s *raftlog.SealedFiles) {
 	calls.Int(f, &s.Compaction.Tombstones)
 	calls.List(f, &s.Segments, sealedFileFields)
 	calls.List(f, &s.Between, calls.Bytes)
+	calls.Bool(f, &s.Condensed)
 }
 
 // onFiles lists what there is once the replica that asks is a member of the group. From then on tombstones stay until
@@ -152,7 +153,7 @@ func (h *Replica) copyFiles() error {
 	}
 	files, err := h.listFiles(p.Leader)
 	compacts := topic.Kind != metadata.KindCoordinator && h.settingsOf(topic).Compaction.Enabled
-	mayHaveGaps := h.m.mayCondense() && (compacts || files.Compaction.Clean > 0)
+	mayHaveGaps := h.m.mayCondense() && (compacts || files.Compaction.Clean > 0) || files.Condensed
 	if !mayHaveGaps {
 		return h.copySome(p.Leader, files, err, path)
 	}

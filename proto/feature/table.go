@@ -265,6 +265,10 @@ const (
 	TableKeyIDs Level = 12
 
 	// Levels up to 12 are released and frozen. New features take level 13 until that is released too.
+
+	// SettledGaps: settled records and their commands go behind an unsettled record. Older brokers do not expect the gaps
+	// in such a log when they copy it to a new replica or back it up.
+	SettledGaps Level = 13
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.

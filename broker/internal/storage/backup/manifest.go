@@ -81,7 +81,9 @@ type partitionLog struct {
 	// Lost are those that the store lacked (feature.BackupGaps). They are not among Tiered.
 	Lost []lostObject `json:"lost,omitempty"`
 
-	spooled lists // only while a backup is created
+	// These are set only while a backup is created.
+	spooled   lists
+	condensed bool // the replica has segments with gaps
 }
 
 // extent is a part of an object: a range of the log, or other bytes with their checksum.

@@ -106,7 +106,8 @@ func (u *uploader) uploadLog(p *source, known *partitionLog, tiered *section) (l
 			return nil, err
 		}
 	}
-	onDisk := &partitionLog{Compaction: l.Compaction} // has the tiered objects that can be among Ranges
+	// onDisk has the tiered objects that can be among Ranges.
+	onDisk := &partitionLog{Compaction: l.Compaction, condensed: p.replica.CondensedEnd() > 0}
 	l.Lost, err = u.listTiered(p, func(x extent) error {
 		if x.Info.FirstIndex > p.pin.Start {
 			onDisk.Tiered = append(onDisk.Tiered, x)
@@ -155,16 +156,18 @@ func (p *source) continues(stored []extent) bool {
 // candidates returns the stored ranges that a log may reuse, in order of preference. known may be nil.
 //
 // Committed entries are the same on all replicas, until compaction. Then only ranges of the very same segment files
-// fit: an older range could hold a record whose tombstone has since been removed from a later segment.
+// fit: an older range could hold a record whose tombstone has since been removed from a later segment. The same
+// holds once settled records were removed, because replicas have different gaps, and a range cannot begin inside one.
 func candidates(l, known *partitionLog, saltAt func(raftlog.Index) uint64) (out []extent) {
-	compacted := l.Compaction.Clean > 0
+	compacted := l.Compaction.Clean > 0 || l.condensed
 	if !compacted {
 		out = slices.DeleteFunc(slices.Clone(l.Tiered), func(x extent) bool { return !x.isRange() })
 	}
 	if known == nil {
 		return out
 	}
-	compacted = compacted || known.Compaction.Clean > 0
+	compacted = compacted || known.Compaction.Clean > 0 ||
+		slices.ContainsFunc(known.Ranges, func(x extent) bool { return x.Info.Condensed })
 	for _, x := range withoutSmallTail(known.Ranges) {
 		if x.Salt != 0 && (!compacted || x.Salt == saltAt(x.Info.FirstIndex)) {
 			out = append(out, x)
