@@ -4,7 +4,7 @@ package feature
 // brokers support.
 const (
 	Oldest = Base
-	Newest = Level(12)
+	Newest = Level(13)
 )
 
 // The table: each feature is the first level that allows it.

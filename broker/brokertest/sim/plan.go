@@ -64,6 +64,8 @@ type Plan struct {
 	Tenants bool
 	// Backlogs adds topics that are deleted and then drained.
 	Backlogs bool
+	// Unsettled adds a queue that loses its settled records behind unsettled ones.
+	Unsettled bool
 	// Consumers adds connections that publish with confirms, and registered consumers.
 	Consumers bool
 	// Commits adds transacted sessions that move messages between queues.

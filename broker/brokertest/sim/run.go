@@ -78,7 +78,8 @@ type run struct {
 	mirrors    *mirrors // nil without Plan.Mirrors or Plan.Promotions
 	publishing publishing
 
-	backlogs *feed // nil without Plan.Backlogs
+	backlogs  *feed // nil without Plan.Backlogs
+	unsettled *feed // nil without Plan.Unsettled
 
 	shaped    []*shaped
 	feed      *feed // nil: the plan has no subscriptions
@@ -163,6 +164,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"subscriptions", r.startFeed},
 		{"tenants", r.startTenants},
 		{"backlogs", r.startBacklogs},
+		{"unsettled messages", r.startUnsettled},
 		{"retries", r.startRetries},
 		{"fan-out", r.startFanOut},
 		{"routing", r.startRouting},
@@ -250,7 +252,7 @@ func (r *run) tune(cfg *broker.Config) {
 	if r.plan.Table || r.plan.Keys == "compact" {
 		compactOften(cfg)
 	}
-	if r.plan.FanOut || r.plan.Retention || r.plan.Shapes != "" {
+	if r.plan.FanOut || r.plan.Retention || r.plan.Unsettled || r.plan.Shapes != "" {
 		retainOften(cfg)
 	}
 	if r.plan.Tiering {

@@ -274,6 +274,8 @@ var scenarios = []Plan{
 	seeded(1, withResuming(replicaFaults("resuming-producers"))),
 	seeded(1, withTenants(replicaFaults("tenants"))),
 	seeded(1, withBacklogs(replicaFaults("deleted-topics"))),
+	// Settled records go behind unsettled ones while a replica lags, loses power, or is rebuilt from files with gaps.
+	seeded(1, withUnsettled(replicaFaults("old-messages"))),
 	seeded(1, withRetries(onQueue("queue-retries", working.Plain, 30*milli))),
 	// The registry's leader is cut off until its lease expires. Then copies become stale, and are rebuilt.
 	seeded(1, withRouting(scenario("routing", fast,

@@ -58,7 +58,9 @@ func (r *run) startFeed() error {
 }
 
 // endFeed waits until all subscriptions have delivered their pending messages.
-func (r *run) endFeed() error { return errors.Join(r.feed.end(), r.backlogs.end(), r.fanOut.end()) }
+func (r *run) endFeed() error {
+	return errors.Join(r.feed.end(), r.backlogs.end(), r.fanOut.end(), r.unsettled.end())
+}
 
 func (f *feed) end() error {
 	if f == nil {
@@ -226,12 +228,7 @@ func (f *feed) drain(s *subscription) {
 // receive takes messages, accepts them, and checks them against the model.
 func (f *feed) receive(ctx context.Context, s *subscription, most int) error {
 	messages, err := f.queue(s).Receive(ctx, most, feedLock)
-	errs := make([]error, len(messages))
-	var wg sync.WaitGroup
-	for i, m := range messages {
-		wg.Go(func() { errs[i] = f.try(m.Accept) })
-	}
-	wg.Wait()
+	errs := f.acceptEach(messages)
 	for i, m := range messages {
 		n, err := strconv.Atoi(string(m.Value))
 		if err = errors.Join(err, s.delivered(n, errs[i] == nil)); err != nil {
@@ -240,4 +237,15 @@ func (f *feed) receive(ctx context.Context, s *subscription, most int) error {
 	}
 	f.r.checked("deliveries to subscriptions", len(messages))
 	return err
+}
+
+// acceptEach accepts messages side by side, and returns an error or nil for each.
+func (f *feed) acceptEach(messages []*client.Message) []error {
+	errs := make([]error, len(messages))
+	var wg sync.WaitGroup
+	for i, m := range messages {
+		wg.Go(func() { errs[i] = f.try(m.Accept) })
+	}
+	wg.Wait()
+	return errs
 }

@@ -115,6 +115,7 @@ var kinds = []kind{
 	{"extra-keys", feature.ExtraRoutingKeys, writeExtraKeys, checkExtraKeys},
 	{"long-name", feature.PulsarCreation, writeLongName, checkLongName},
 	{"commit-retention", feature.OffsetRetention, writeCommitRetention, checkCommitRetention},
+	{"settled-gaps", feature.SettledGaps, writeSettledGaps, checkSettledGaps},
 	{"backup", feature.Backup, writeBackup, checkBackup}, // last, so that it holds all other kinds
 }
 
