@@ -8,7 +8,6 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
-	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
