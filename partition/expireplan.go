@@ -55,7 +55,8 @@ func findExpired(
 		return !emptied && needs.count(seg.BaseOffset, seg.NextOffset) <= records/2
 	}
 	condensed := func(seg raftlog.SegmentInfo) bool { return seg.Condensed }
-	if len(segments) == 0 || !slices.ContainsFunc(segments[1:], halfSettled) && !slices.ContainsFunc(segments, condensed) {
+	blocked := len(segments) > 1 && slices.ContainsFunc(segments[1:], halfSettled)
+	if !blocked && !slices.ContainsFunc(segments, condensed) {
 		return expiryPlan{}
 	}
 	last := slices.IndexFunc(segments, func(seg raftlog.SegmentInfo) bool {

@@ -266,8 +266,8 @@ const (
 
 	// Levels up to 12 are released and frozen. New features take level 13 until that is released too.
 
-	// SettledGaps: settled records and their commands go behind an unsettled record. Older brokers do not expect the gaps
-	// in such a log when they copy it to a new replica or back it up.
+	// SettledGaps: settled records and their commands go behind an unsettled record. Older brokers do not expect the
+	// gaps in such a log when they copy it to a new replica or back it up.
 	SettledGaps Level = 13
 )
 
