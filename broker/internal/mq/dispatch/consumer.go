@@ -42,6 +42,9 @@ type consumer struct {
 	returned   uint64       // the number of the last settlement that returned messages for lack of memory
 	meanSize   int          // of the last deliveries, or 0
 
+	pace         pace
+	inFastBudget bool
+
 	reserve     mq.Reserve    // may be nil
 	reservation *reservation  // may be nil
 	lacked      int           // the memory of the message for which the consumer is paused, or 0

@@ -145,7 +145,7 @@ func (d *Dispatcher) register(ctx context.Context, q *mq.Queue, c *consumer) err
 
 // add gives a consumer, whose memory is reserved, to the proxy of a part.
 func (d *Dispatcher) add(q *mq.Queue, c *consumer) {
-	c.id, c.window = d.serial.Add(1), d.window(windowFirst)
+	c.id, c.window = d.serial.Add(1), d.firstWindow()
 	c.answered, c.done = make(chan struct{}), make(chan struct{})
 	for added := false; !added; {
 		added = d.proxyFor(q).add(c)

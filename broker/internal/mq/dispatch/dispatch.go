@@ -57,7 +57,7 @@ type Dispatcher struct {
 	budget     *volatile.Budget
 	overBudget rate.Sometimes      // limits warnings
 	reading    *semaphore.Weighted // bytes that homes are reading from backlogs
-	unwritten  atomic.Int64        // bytes that receivers hold
+	unwritten  budgets             // bytes that receivers hold
 	claim      *pool.Claim         // for unwritten
 
 	ctx      context.Context
@@ -94,7 +94,7 @@ func New(cfg Config) *Dispatcher {
 	d.serial.Store(rand.Uint64() >> 8)
 	d.budget, d.reading = volatile.NewBudget(d.limits.volatile), semaphore.NewWeighted(d.limits.reading)
 	d.budget.DrawOn(cfg.Total)
-	d.claim = cfg.Total.Join(pool.Buffer, d.unwritten.Load)
+	d.claim = cfg.Total.Join(pool.Buffer, d.unwritten.used)
 	d.ctx, d.cancel = context.WithCancel(cfg.Route.Context)
 	return d
 }

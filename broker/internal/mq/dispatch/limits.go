@@ -27,7 +27,7 @@ const (
 	lockSteps = 100_000
 
 	// A consumer's window limits the bytes that are delivered and not yet written. It doubles while the client reads,
-	// and falls to windowMin when the broker's consumers hold half of limits.unwritten.
+	// and falls to windowMin when half of its budget is in use.
 	windowMin   = 32 << 10
 	windowFirst = 256 << 10
 	windowMax   = 4 << 20

@@ -85,6 +85,7 @@ func (d *Dispatcher) warnOverBudget(queue mq.Name) {
 func (d *Dispatcher) Pools() []pool.Usage {
 	return []pool.Usage{
 		{Name: "amqp_volatile_messages", Used: d.budget.Used(), Limit: d.limits.volatile},
-		{Name: "amqp_unwritten_deliveries", Used: d.unwritten.Load(), Limit: d.limits.unwritten},
+		{Name: "amqp_unwritten_deliveries", Used: d.unwritten.common.Load(), Limit: d.limits.unwritten},
+		{Name: "amqp_fast_unwritten_deliveries", Used: d.unwritten.fast.Load(), Limit: d.limits.unwritten},
 	}
 }

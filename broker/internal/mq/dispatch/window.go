@@ -2,37 +2,27 @@ package dispatch
 
 import (
 	"bytes"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
 // Windows keep the usual case within the broker's memory, but their sum has no limit. So a proxy also checks each
-// delivery on arrival. When the budget is used up, a consumer may hold only twice windowMin. Stalled clients then
-// cannot block the small messages of others. A larger message needs a reservation (reservation.go).
-
-// window returns the window to grant in place of the wanted one.
-func (d *Dispatcher) window(wanted int) int {
-	if d.unwritten.Load() > d.unwrittenLimit()/2 {
-		return windowMin
-	}
-	return min(wanted, windowMax)
-}
-
-func (d *Dispatcher) hasRoom() bool { return d.unwritten.Load() < d.unwrittenLimit() }
-
-func (d *Dispatcher) unwrittenLimit() int64 {
-	return d.claim.Limit(d.limits.unwritten, d.unwritten.Load())
-}
+// delivery on arrival. When its budget is used up (budgets.go), a consumer may hold only twice windowMin. Stalled
+// clients then cannot block the small messages of others. A larger message needs a reservation (reservation.go).
 
 // charge returns the deliveries for which there is memory. If there are others, it pauses the consumer and returns them
 // to the queue, as well as all that follow, which keeps their order.
 func (c *consumer) charge(deliveries []mq.Delivery) []mq.Delivery {
-	d, n := c.p.d, 0
+	if c.unwritten.Size == 0 {
+		c.pace.since = time.Now()
+	}
+	n := 0
 	c.meanSize = sizeOf(deliveries) / max(len(deliveries), 1)
 	for ; n < len(deliveries) && c.window > 0; n++ {
 		size := deliveries[n].Size
 		memory := size + mq.DeliveryOverhead
-		fits := d.hasRoom() || c.unwritten.Memory+memory <= 2*windowMin
+		fits := c.hasRoom() || c.unwritten.Memory+memory <= 2*windowMin
 		if !fits {
 			fits = c.useReservation(memory)
 		}
@@ -41,7 +31,7 @@ func (c *consumer) charge(deliveries []mq.Delivery) []mq.Delivery {
 			c.grant(0)
 			break
 		}
-		d.unwritten.Add(int64(c.unwritten.Add(1, size)))
+		c.budget().Add(int64(c.unwritten.Add(1, size)))
 	}
 	if rest := deliveries[n:]; len(rest) > 0 {
 		c.unreported += sizeOf(rest)
@@ -75,9 +65,12 @@ func (c *consumer) pause(unseen []mq.Delivery) {
 	c.resume(false)
 }
 
-func (c *consumer) discharge(bytes int) {
+// discharge returns the memory that it has freed.
+func (c *consumer) discharge(bytes int) (memory int) {
 	c.unreported += min(bytes, c.unwritten.Size)
-	c.p.d.unwritten.Add(-int64(c.unwritten.Remove(bytes)))
+	memory = c.unwritten.Remove(bytes)
+	c.budget().Add(-int64(memory))
+	return memory
 }
 
 // Written implements mq.Consumer.
@@ -88,7 +81,9 @@ func (c *consumer) Written(bytes int) {
 }
 
 func (c *consumer) written(bytes int) {
-	c.discharge(bytes)
+	freed := c.discharge(bytes)
+	c.pace.wrote(freed, time.Now())
+	c.chooseBudget()
 	if r := c.reservation; r != nil && r.used && c.unwritten.Memory <= 2*windowMin {
 		c.endReservation()
 		c.lacked = 0
@@ -102,7 +97,7 @@ func (c *consumer) written(bytes int) {
 // nextWindow returns the window to grant in place of the wanted one. The home counts only the sizes of messages, so
 // the window leaves room for their overhead.
 func (c *consumer) nextWindow(wanted int) int {
-	most := int64(c.p.d.window(windowMax))
+	most := int64(c.windowLimit())
 	if size := int64(c.meanSize); size > 0 {
 		most = most * size / (size + mq.DeliveryOverhead)
 	}
@@ -121,7 +116,7 @@ func (c *consumer) resume(periodic bool) {
 		return
 	}
 	c.endReservation()
-	fits := c.p.d.hasRoom() || c.lacked <= 2*windowMin
+	fits := c.hasRoom() || c.lacked <= 2*windowMin
 	switch {
 	case fits, periodic && c.reserve == nil:
 		c.lacked = 0
