@@ -97,7 +97,12 @@ func (t *term) readDead(
 	if err != nil {
 		return nil, err
 	}
-	found, _, err := old.collect(ctx, log, []record.Offset{s.Offset}, 1, 1)
+	var found []record.Record
+	if settings.policy.schedules() {
+		found, _, err = t.positions.collectDelayed(ctx, log, old, settings, s.Offset)
+	} else {
+		found, _, err = old.collect(ctx, log, []record.Offset{s.Offset}, 1, 1)
+	}
 	if err != nil || len(found) == 0 {
 		return nil, err
 	}

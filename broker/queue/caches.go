@@ -60,6 +60,7 @@ func (d *desk) chargeCaches() {
 	if d.t.account == nil {
 		return
 	}
+	d.t.positions.shed()
 	var next record.Offset
 	var paged bool
 	d.t.s.cfg.Machine.viewFree(d.name, func(g *group, _ int64) { next, paged = g.next, len(g.pages) > 0 })

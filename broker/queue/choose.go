@@ -184,6 +184,15 @@ func (d *desk) againFirst(log Records, p *pass, free []message) (failing []messa
 	return failing, err
 }
 
+// readOpen is finder.collect for one open message.
+func (d *desk) readOpen(log Records, settings *Settings, m *message) ([]record.Record, []record.Offset, error) {
+	delayed := m.turn == 0 && m.free > 0 && !settings.Order // in a FIFO queue, free also orders the keys
+	if delayed {
+		return d.t.positions.collectDelayed(d.t.Context(), log, &d.old, settings, m.offset)
+	}
+	return d.old.collect(d.t.Context(), log, []record.Offset{m.offset}, 1, 1)
+}
+
 // again gives out open messages, in this order.
 func (d *desk) again(log Records, p *pass, free []message) error {
 	for _, m := range free {
@@ -193,7 +202,7 @@ func (d *desk) again(log Records, p *pass, free []message) error {
 		if p.deal.enoughOf(m.key) || !p.deal.wants(&m) {
 			continue
 		}
-		found, gone, err := d.old.collect(d.t.Context(), log, []record.Offset{m.offset}, 1, 1)
+		found, gone, err := d.readOpen(log, &p.settings, &m)
 		if err != nil {
 			return err
 		}

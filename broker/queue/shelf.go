@@ -49,7 +49,7 @@ func (f *finder) collect(
 }
 
 func (f *finder) find(ctx context.Context, log Records, offset record.Offset) (r record.Record, ok bool, err error) {
-	if offset < f.from || offset >= f.to {
+	if !f.has(offset) {
 		if f.release != nil {
 			f.release()
 		}
@@ -72,6 +72,16 @@ func (f *finder) find(ctx context.Context, log Records, offset record.Offset) (r
 	r, ok, err = f.batch.Find(offset)
 	f.bytes = max(f.bytes, sizeOf(&r))
 	return r, ok, err
+}
+
+func (f *finder) has(offset record.Offset) bool { return offset >= f.from && offset < f.to }
+
+// open gives the finder a visible batch. One that does not parse is read again by find, which reports the error.
+func (f *finder) open(batch []byte, h record.Header) {
+	f.close()
+	if err := f.batch.Open(batch, batchBytesMax); err == nil {
+		f.from, f.to, f.visible, f.bytes = h.BaseOffset, h.Next(), true, len(batch)
+	}
 }
 
 // close frees what was read. Records that were found stay valid.
