@@ -123,16 +123,16 @@ func (g *group) pageRoom(now int64, settings *Settings) int {
 	if !slices.ContainsFunc(g.pages, func(p page) bool { return p.key == 0 && !p.isSkipped() }) {
 		return 0
 	}
-	most := settings.openMax(g.openCount())
-	room, enough := min(most*3/4-g.openCount(), most/4), max(most/100, 1)
+	most, counted := settings.openMax(g.openCount()), g.counted(settings)
+	room, enough := min(most*3/4-counted, most/4), max(most/100, 1)
 	if room < most/10 && len(g.ready(now, enough, settings)) == enough {
 		return 0
 	}
 	if room <= 0 && g.nearing(now) { // the rest of the room is for new messages, but these must not overtake for ever
-		if g.openCount() >= most {
+		if counted >= most {
 			return g.reserve(now, settings)
 		}
-		return min(most-g.openCount(), enough)
+		return min(most-counted, enough)
 	}
 	return room
 }
@@ -190,7 +190,7 @@ func (d *desk) turnPages(log Records) error {
 				near = slices.Clone(g.pages)
 			} else if thin := g.thinnest(most); len(thin) > 0 && thin[0].left <= room {
 				near, until = thin, math.MaxInt64
-			} else if n := g.openCount(); n >= most/4 && !settings.Order && pages < settings.allowance().pages &&
+			} else if n := g.counted(&settings); n >= most/4 && !settings.Order && pages < settings.allowance().pages &&
 				(now >= d.noneLate || n >= d.noneAmong+most/20) {
 				if late = g.late(now, &settings); len(late) == 0 {
 					d.noneLate, d.noneAmong = now+100, n

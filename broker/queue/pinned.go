@@ -57,7 +57,7 @@ func (sub Subscription) Adopt(ctx context.Context) (term context.Context, held [
 			return nil, nil, err
 		}
 	}
-	for _, m := range g.t.pinnedMessages(g.name, func(m *message) bool { return !m.discarded() }, orderedMax) {
+	for _, m := range g.t.pinnedMessages(g.name, func(m *message) bool { return !m.discarded() }, unlimited) {
 		held = append(held, Item{Offset: m.offset, Turn: m.turn})
 	}
 	g.adopted.Store(true)

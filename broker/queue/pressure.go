@@ -60,7 +60,7 @@ func (s *Settings) openMax(open int) int {
 
 // room is how many more messages a group may open. It may be negative.
 func (g *group) room(settings *Settings) int {
-	room := settings.openMax(g.openCount()) - g.openCount()
+	room := settings.openMax(g.openCount()) - g.counted(settings)
 	if settings.Dedup > 0 {
 		return min(room, settings.allowance().ids-len(g.seen.order))
 	}

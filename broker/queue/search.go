@@ -229,7 +229,7 @@ func (g *group) surplus(picker Picker, now int64, settings *Settings) (lists [][
 	if g.nearlyFull(settings) {
 		keep = 0
 	}
-	if g.openCount() < 2*keep || len(g.pages) >= pages {
+	if g.counted(settings) < 2*keep || len(g.pages) >= pages {
 		return nil
 	}
 	var refused []*message

@@ -89,12 +89,12 @@ func (g *group) expiredPage(now int64, settings *Settings) (page, bool) {
 }
 
 func (g *group) nearlyFull(settings *Settings) bool {
-	return g.openCount() >= settings.openMax(g.openCount())*3/4
+	return g.counted(settings) >= settings.openMax(g.openCount())*3/4
 }
 
 // skippedRoom is how many skipped messages may come back. They may exceed openMax, since open messages wait for them.
 func (g *group) skippedRoom(settings *Settings) int {
-	return max(settings.openMax(g.baselineAt(settings.pressure).open)*5/4-g.openCount(), 0)
+	return max(settings.openMax(g.baselineAt(settings.pressure).open)*5/4-g.counted(settings), 0)
 }
 
 // roomFor is how many messages may come back from a page of skipped messages. Under pressure, all room may be taken by

@@ -103,6 +103,7 @@ func (g *group) pack(list []Give, given []Given, at int64) {
 		given[i] = delivery
 	}
 	g.packed += len(list)
+	g.held += len(list) * empty.held()
 }
 
 // spanOf returns the index of the span that has a message. Every replica calls it for every settlement, so it avoids
@@ -128,6 +129,7 @@ func (g *group) removePacked(i int, offset record.Offset) {
 	s := &g.spans[i]
 	s.open &^= s.bit(offset)
 	g.packed--
+	g.held -= s.held()
 	if g.packed == 0 {
 		g.spans = nil
 	} else if s.open == 0 {
@@ -185,6 +187,7 @@ func (g *group) unpackUntil(at int64) {
 		for offset := range s.offsets {
 			g.add(new(s.message(offset)))
 			g.packed--
+			g.held -= s.held()
 		}
 	}
 	g.spans = slices.DeleteFunc(g.spans, func(s span) bool { return s.free <= at })

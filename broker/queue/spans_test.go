@@ -269,7 +269,13 @@ func (w *twins) difference() string {
 		bytesUsed += footprintOf(each).bytes
 	}
 	otherWorker := func(m *message) bool { return m.worker != single.open[m.offset].worker }
+	held := 0
+	for m := range g.messages {
+		held += heldBy(m)
+	}
 	switch {
+	case g.held != held || single.held != held:
+		return "the held messages are miscounted"
 	case single.packed > 0:
 		return "the reference has spans"
 	case !bytes.Equal(got, want): // digests are hashes of these bytes

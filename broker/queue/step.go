@@ -26,6 +26,7 @@ type group struct {
 
 	spans  []span // open messages that are in neither open nor due: see spans.go
 	packed int    // the number of those messages
+	held   int    // the open messages that consumers have under pinned locks: see held.go
 
 	backlogs map[key]backlog // of the keys that have pages
 	txns     transactions
@@ -201,6 +202,7 @@ func (e *Take) isNew(o record.Offset) bool {
 
 func (g *group) add(m *message) {
 	m.free = m.until(m.free)
+	g.held += heldBy(m)
 	g.open[m.offset] = m
 	g.due.Push(m)
 	g.due.fix(m, m.index)
@@ -281,14 +283,17 @@ func (g *group) settle(it *Item, at int64) Outcome {
 
 // hold says until when a message is not given out, and whether somebody has it.
 func (g *group) hold(m *message, locked bool, until int64) {
+	g.held -= heldBy(m)
 	m.locked = locked
 	m.free = m.until(until)
+	g.held += heldBy(m)
 	g.due.fix(m, m.index)
 }
 
 // remove removes a message, and finished ones that have waited for its end.
 func (g *group) remove(m *message) {
 	for m != nil {
+		g.held -= heldBy(m)
 		g.due.remove(m.index)
 		delete(g.open, m.offset)
 		m = g.leave(m)

@@ -37,7 +37,11 @@ func (m *member) announce() {
 
 // credit is the number of messages that the member may still get.
 func (m *member) credit() int {
-	n := cmp.Or(m.info.Prefetch, prefetchMax) - len(m.held)
+	limit := m.info.Prefetch
+	if limit == 0 {
+		limit = m.from.h.d.heldMax()
+	}
+	n := limit - len(m.held)
 	if m.info.Pull {
 		return min(n, int(min(max(m.limit, m.sent)-m.sent, prefetchMax)))
 	}
