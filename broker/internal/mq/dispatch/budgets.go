@@ -17,7 +17,8 @@ import (
 //  3. One that stalls there keeps what it has. One that becomes slow gets the smallest window, and so leaves.
 
 const (
-	// A consumer is fast when it has read fastBytes, and no write has taken longer than slowWrite meanwhile.
+	// A consumer is fast when it has read fastBytes, and no write has been slow meanwhile. A write is slow if it takes
+	// longer than slowWrite, and as long again for each MiB.
 	fastBytes = 2 * windowMax
 	slowWrite = time.Second
 )
@@ -45,7 +46,7 @@ type pace struct {
 
 func (p *pace) wrote(memory int, now time.Time) {
 	p.prompt = min(p.prompt+memory, fastBytes)
-	if now.Sub(p.since) > slowWrite {
+	if now.Sub(p.since) > slowWrite+slowWrite*time.Duration(memory)/(1<<20) {
 		p.prompt = 0
 	}
 	p.since = now

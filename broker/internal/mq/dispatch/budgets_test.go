@@ -51,7 +51,7 @@ func TestBusyWorkersDoNotSlowAFastConsumer(t *testing.T) {
 			}
 			fast := worker(d)
 			fast.read(2000, time.Millisecond)
-			rounds := fast.read(20_000, time.Millisecond)
+			rounds := fast.read(20_000, slowWrite+time.Millisecond) // which is prompt for a large window
 			if workers == 0 {
 				alone = rounds
 			} else if rounds > alone+alone/10 {
@@ -76,7 +76,7 @@ func TestConsumersThatStallOrSlowDownStayWithinBothBudgets(t *testing.T) {
 			t.Errorf("they hold %d bytes, and %d in the second budget", used, d.unwritten.fast.Load())
 		}
 		for _, c := range all {
-			c.read(1, 2*slowWrite)
+			c.read(1, 10*slowWrite)
 			c.fillWindow()
 		}
 		if held := d.unwritten.fast.Load(); held != 0 {
