@@ -52,8 +52,8 @@ type recordPosition struct {
 type extent struct {
 	from, to record.Offset
 	list     []recordPosition // by offset; immutable
-	since    int64      // when the message was due for which the extent was read, Unix ms
-	left     int        // the records that are due later, and have not been read; positions.mu guards it
+	since    int64            // when the message was due for which the extent was read, Unix ms
+	left     int              // the records that are due later, and have not been read; positions.mu guards it
 }
 
 func (e *extent) bytes() int64 { return extentCharge + int64(cap(e.list))*positionCharge }
