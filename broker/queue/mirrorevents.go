@@ -12,8 +12,8 @@ import (
 // only what a checkpoint can hold, since the contents come from another cluster.
 
 const (
-	// importedOpenMax and importedPagesMax bound a group of a mirror. A source exceeds the first only while its consumers
-	// hold that many messages (held.go), and the mirror's group then stays as it is.
+	// importedOpenMax and importedPagesMax bound a group of a mirror. A source exceeds the first only while its
+	// consumers hold that many messages (held.go), and the mirror's group then stays as it is.
 	importedOpenMax  = 4 * orderedMax
 	importedPagesMax = 4 * pagesMax
 	// aliasesMax is how many earlier clusters' delivery tokens a partition accepts.
