@@ -107,6 +107,8 @@ type Settings struct {
 	Role Role
 	// KeyIndex (key.index) enables LatestByKey, ReadByKey and AppendRequest.IfKey.
 	KeyIndex bool
+	// Terms, unless it is nil, enables SearchTerms. Its dynamic type must be comparable.
+	Terms Terms
 }
 
 // Compaction is the settings of a topic that is compacted. Unlike the others they have no defaults here: 0 is 0.

@@ -21,10 +21,10 @@ const (
 	keyRetryMin, keyRetryMax = 20 * time.Millisecond, 5 * time.Second
 )
 
-// keyIndexing starts and stops a replica's indexer as Settings.KeyIndex says.
+// keyIndexing starts and stops a replica's indexer as Settings.KeyIndex or Settings.Terms says.
 type keyIndexing struct {
 	indexer   atomic.Pointer[keyIndexer] // nil: the setting is off
-	switching lazy                       // runs switchKeyIndex
+	switching lazy                       // runs switchIndex
 	removed   atomic.Bool                // the directory is known not to exist
 	// compacting is the end of the newest pass of compaction. Records below it may have superseded others.
 	compacting atomic.Int64
@@ -45,20 +45,30 @@ type keyTask struct {
 	failure atomic.Pointer[error] // of the last step
 }
 
-// considerKeyIndex wakes the work that the key index may need. It does not block.
+func (r *Replica) indexings() [2]*keyIndexing { return [2]*keyIndexing{&r.keys, &r.terms} }
+
+// considerKeyIndex wakes the work that the key index and the term index may need. It does not block.
 func (r *Replica) considerKeyIndex() {
-	if r.settings.Load().KeyIndex || !r.keys.removed.Load() {
+	s := r.settings.Load()
+	if s.KeyIndex || !r.keys.removed.Load() {
 		r.keys.switching.wakeUp()
+	}
+	if s.Terms != nil || !r.terms.removed.Load() {
+		r.terms.switching.wakeUp()
 	}
 }
 
 func (r *Replica) switchKeyIndex() {
-	k := &r.keys
+	r.switchIndex(&r.keys, keyIndexDir, func(s *Settings) (keyindex.Source, bool) { return keySource{r}, s.KeyIndex })
+}
+
+// switchIndex starts an indexer if the settings want one. Otherwise it stops the indexer, and removes its directory.
+func (r *Replica) switchIndex(k *keyIndexing, name string, sourceFor func(*Settings) (_ keyindex.Source, wanted bool)) {
 	k.removed.Store(false) // before the settings are read, so that no change of them is missed
-	x, dir := k.indexer.Load(), filepath.Join(r.cfg.Dir, keyIndexDir)
-	if r.settings.Load().KeyIndex {
+	x, dir := k.indexer.Load(), filepath.Join(r.cfg.Dir, name)
+	if source, wanted := sourceFor(r.settings.Load()); wanted {
 		if x == nil {
-			x = r.newKeyIndexer(dir, r.seq.decoders().forKeyIndexes())
+			x = r.newKeyIndexer(dir, source, r.seq.decoders().forKeyIndexes())
 			k.indexer.Store(x)
 		}
 		x.update.wakeUp()
@@ -78,9 +88,9 @@ func (r *Replica) switchKeyIndex() {
 	k.removed.Store(true)
 }
 
-func (r *Replica) newKeyIndexer(dir string, pool *keyindex.Pool) *keyIndexer {
+func (r *Replica) newKeyIndexer(dir string, source keyindex.Source, pool *keyindex.Pool) *keyIndexer {
 	ctx, cancel := context.WithCancel(r.stopCtx)
-	x := &keyIndexer{index: keyindex.New(r.cfg.FS, dir, keySource{r}, pool), cancel: cancel}
+	x := &keyIndexer{index: keyindex.New(r.cfg.FS, dir, source, pool), cancel: cancel}
 	update := func(ctx context.Context) (bool, error) {
 		defer x.maintain.wakeUp()
 		backlog := x.backlog.Load()
@@ -138,13 +148,15 @@ func (r *Replica) indexBeforeEviction(to record.Offset) {
 }
 
 func (r *Replica) closeKeyIndex(ctx context.Context) {
-	r.keys.switching.close()
-	if x := r.keys.indexer.Swap(nil); x != nil {
-		x.halt()
-		if r.failure.Load() == nil {
-			_ = x.index.Save(ctx) // otherwise the next start reads those records again
+	for _, k := range r.indexings() {
+		k.switching.close()
+		if x := k.indexer.Swap(nil); x != nil {
+			x.halt()
+			if r.failure.Load() == nil {
+				_ = x.index.Save(ctx) // otherwise the next start reads those records again
+			}
+			x.index.Close()
 		}
-		x.index.Close()
 	}
 }
 
@@ -159,9 +171,11 @@ type KeyIndexStatus struct {
 }
 
 // KeyIndexStatus does no I/O.
-func (r *Replica) KeyIndexStatus() KeyIndexStatus {
-	st := KeyIndexStatus{Enabled: r.settings.Load().KeyIndex}
-	if x := r.keys.indexer.Load(); x != nil && st.Enabled {
+func (r *Replica) KeyIndexStatus() KeyIndexStatus { return r.keys.status(r.settings.Load().KeyIndex) }
+
+func (k *keyIndexing) status(enabled bool) KeyIndexStatus {
+	st := KeyIndexStatus{Enabled: enabled}
+	if x := k.indexer.Load(); x != nil && st.Enabled {
 		s := x.index.Status()
 		st.Ready = s.Ready && x.backlog.Load() < keyBacklogMax
 		st.Next, st.MemoryBytes, st.DiskBytes = s.Next, s.MemoryBytes, s.DiskBytes

@@ -34,11 +34,15 @@ func (k keySource) Holds(p keyindex.Position) (bool, error) {
 }
 
 func (k keySource) ReadLocal(ctx context.Context, c *keyindex.Chunk) error {
+	return k.readAs(ctx, raftlog.WorkAwaited, c)
+}
+
+func (k keySource) readAs(ctx context.Context, work raftlog.Work, c *keyindex.Chunk) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	_, end := k.r.Bounds()
-	read, err := k.r.log.ReadBatchesAs(raftlog.WorkAwaited, c.Next, end, keyIndexStep)
+	read, err := k.r.log.ReadBatchesAs(work, c.Next, end, keyIndexStep)
 	if err != nil {
 		return k.r.readError(c.Next, err)
 	}

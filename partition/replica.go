@@ -50,6 +50,7 @@ type Replica struct {
 	lease    readLease
 	traffic  traffic
 	keys     keyIndexing
+	terms    keyIndexing
 	gaps     atomic.Pointer[knownGaps]
 
 	transferStarted atomic.Pointer[time.Time]
@@ -126,6 +127,7 @@ func newReplica(cfg Config) *Replica {
 	r.upkeep.fn = r.contained(TaskState, r.runUpkeep)
 	r.takingRole.fn, r.roleChange = r.contained(TaskState, r.takeRole), make(chan struct{}, 1)
 	r.keys.switching.fn = r.contained(TaskState, r.switchKeyIndex)
+	r.terms.switching.fn = r.contained(TaskState, r.switchTermIndex)
 	r.resend.fn = r.sendAgain
 	r.uncacher.work.fn = r.uncache
 	r.confirms = rounds.New(confirmWithin, r.askQuorum)
@@ -214,7 +216,7 @@ func (r *Replica) start() {
 	r.reconsidering.wakeUp()
 	r.keeper.work.wakeUp()
 	r.scheduleUpkeep()
-	if r.cfg.Settings.KeyIndex {
+	if r.cfg.Settings.KeyIndex || r.cfg.Settings.Terms != nil {
 		r.considerKeyIndex()
 	}
 }
@@ -258,8 +260,10 @@ func (r *Replica) UpdateSettings(s Settings) {
 // restored is called by the state machine when it has loaded a checkpoint. The records before that may be archived.
 func (r *Replica) restored(index raftlog.Index) {
 	r.keeper.restored(index)
-	if x := r.keys.indexer.Load(); x != nil {
-		x.update.wakeUp()
+	for _, k := range r.indexings() {
+		if x := k.indexer.Load(); x != nil {
+			x.update.wakeUp()
+		}
 	}
 }
 
@@ -273,8 +277,10 @@ func (r *Replica) applied(sum applySummary) {
 		r.log.Unneeded(sum.last)
 	}
 	r.uncacher.applied(sum.bytes)
-	if x := r.keys.indexer.Load(); x != nil {
-		x.applied(sum)
+	for _, k := range r.indexings() {
+		if x := k.indexer.Load(); x != nil {
+			x.applied(sum)
+		}
 	}
 	if sum.trimmed {
 		r.keeper.work.wakeUp()

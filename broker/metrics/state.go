@@ -90,6 +90,9 @@ type Partition struct {
 	// Of one with a key index:
 	KeyIndexBytes    int64 // on disk
 	KeyIndexBuilding bool
+	// Of one that stores MQTT messages:
+	MQTTIndexBytes    int64 // on disk
+	MQTTIndexBuilding bool
 }
 
 // lookPause is how old an answer may be that a second scrape is given: two monitoring systems should not cost twice as
@@ -152,10 +155,13 @@ var (
 	descDirty      = desc("topic_dirty_bytes", "Bytes stored on this broker that wait for compaction.", "topic")
 	descDirtyPart  = desc("topic_dirty_ratio_max",
 		"Highest dirty ratio of a replica on this broker (see min.cleanable.dirty.ratio).", "topic")
-	descTopicLeads  = desc("topic_leader_partitions", "Partitions of the topic that this broker leads.", "topic")
-	descLogBytes    = desc("log_bytes", "Bytes stored on this broker in partitions.")
-	descKeyBytes    = desc("key_index_bytes", "Bytes stored on this broker in key indexes.")
-	descKeyBuilding = desc("key_index_building_partitions", "Replicas whose key index is being built, or is failing.")
+	descTopicLeads   = desc("topic_leader_partitions", "Partitions of the topic that this broker leads.", "topic")
+	descLogBytes     = desc("log_bytes", "Bytes stored on this broker in partitions.")
+	descKeyBytes     = desc("key_index_bytes", "Bytes stored on this broker in key indexes.")
+	descKeyBuilding  = desc("key_index_building_partitions", "Replicas whose key index is being built, or is failing.")
+	descMQTTBytes    = desc("mqtt_index_bytes", "Bytes stored on this broker in indexes of MQTT topic names.")
+	descMQTTBuilding = desc("mqtt_index_building_partitions",
+		"Replicas whose index of MQTT topic names is being built, or is failing. Resuming a session reads more there.")
 	descClusterPart = desc("cluster_partitions", "Partitions of the cluster.")
 	descOffline     = desc("cluster_offline_partitions",
 		"Partitions of the cluster without a leader, as this broker sees it.")
@@ -248,6 +254,7 @@ type tally struct {
 	leaders, under, leaderless int
 	bytes                      int64
 	keyBytes, keyBuilding      int64
+	mqttBytes, mqttBuilding    int64
 	topicBytes, topicLeads     map[string]int64
 	dirty                      map[string]int64
 	dirtyPart                  map[string]float64
@@ -267,6 +274,10 @@ func (c *stateCollector) tally(list []Partition) tally {
 		t.keyBytes += p.KeyIndexBytes
 		if p.KeyIndexBuilding {
 			t.keyBuilding++
+		}
+		t.mqttBytes += p.MQTTIndexBytes
+		if p.MQTTIndexBuilding {
+			t.mqttBuilding++
 		}
 		if p.Compacted {
 			t.dirty[topic] += p.Dirty
@@ -308,6 +319,8 @@ func (c *stateCollector) partitions(e emitter, s State) {
 	e.gauge(descLogBytes, float64(t.bytes))
 	e.gauge(descKeyBytes, float64(t.keyBytes))
 	e.gauge(descKeyBuilding, float64(t.keyBuilding))
+	e.gauge(descMQTTBytes, float64(t.mqttBytes))
+	e.gauge(descMQTTBuilding, float64(t.mqttBuilding))
 	for topic, n := range t.topicBytes {
 		e.gauge(descTopicBytes, float64(n), topic)
 		e.gauge(descTopicLeads, float64(t.topicLeads[topic]), topic)

@@ -47,6 +47,8 @@ func (m *Manager) Observe(s *metrics.State) {
 		p.Compacted, p.Dirty, p.DirtyPart = backlog.Compacts, backlog.DirtyBytes, backlog.Ratio()
 		keys := r.KeyIndexStatus()
 		p.KeyIndexBytes, p.KeyIndexBuilding = keys.DiskBytes, keys.Enabled && (!keys.Ready || keys.Err != nil)
+		terms := r.TermIndexStatus()
+		p.MQTTIndexBytes, p.MQTTIndexBuilding = terms.DiskBytes, terms.Enabled && (!terms.Ready || terms.Err != nil)
 		s.Partitions = append(s.Partitions, p)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/descriptors"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/module/topicrules"
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/metrics"
 	"github.com/flotilla-log/flotilla/broker/rate"
@@ -526,6 +527,9 @@ func (h *Replica) settingsOf(t *metadata.Topic) partition.Settings {
 	}
 	s := toSettings(state.LogConfig(t, h.m.cfg.ID))
 	s.Role, s.TableBacklogBytes = roleOf(t), tableBacklogBytes(t)
+	if terms, indexed := topicrules.Terms(t.Name, t.Settings); indexed {
+		s.Terms = terms
+	}
 	if t.RetentionPaused() || t.AwaitsSubscriptions(h.TP.Partition) { // those to come cannot hold records back yet
 		pauseRetention(&s)
 	}

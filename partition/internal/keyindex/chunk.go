@@ -18,6 +18,11 @@ type Chunk struct {
 	Next, To record.Offset // Next is the first offset that has not been added
 	Limit    int
 	Bytes    int64 // of the batches that were added
+	// Terms, unless it is nil, appends the hashes under which a record is listed instead of its key's. The last record
+	// may then take the chunk beyond Limit.
+	Terms func([]uint64, *record.Record) []uint64
+
+	terms []uint64
 }
 
 // Done reports whether the chunk takes no more records.
@@ -53,7 +58,13 @@ func (c *Chunk) addRecord(r *record.Record) error {
 	if c.Next = min(r.Offset, c.To); c.Done() {
 		return errDone
 	}
-	if c.Next++; r.Key != nil {
+	c.Next++
+	if c.Terms != nil {
+		c.terms = c.Terms(c.terms[:0], r)
+		for _, term := range c.terms {
+			c.Entries = append(c.Entries, Entry{termHash(term), r.Offset})
+		}
+	} else if r.Key != nil {
 		c.Entries = append(c.Entries, Entry{Hash(r.Key), r.Offset})
 	}
 	return nil

@@ -184,6 +184,7 @@ const (
 	MQTTStored        = 0x0887
 	MQTTTally         = 0x0888
 	MQTTLease         = 0x0889
+	MQTTSearch        = 0x088A
 	MQTTDescribe      = 0x088F
 )
 
@@ -378,6 +379,7 @@ var names = map[uint16]string{
 	MQTTStored:            "mqtt.stored",
 	MQTTTally:             "mqtt.tally",
 	MQTTLease:             "mqtt.lease",
+	MQTTSearch:            "mqtt.search",
 	MQTTDescribe:          "mqtt.describe",
 	ReadersEstimate:       "readers.estimate",
 	ReadersMeasure:        "readers.measure",

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/filter"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
@@ -20,6 +21,12 @@ const (
 // StoresMQTT reports whether a topic has MQTT filters, or is the default MQTT topic of a tenant.
 func StoresMQTT(name string, settings map[string]string) bool {
 	return settings[MQTTFiltersSetting] != "" || tenancy.Local(name) == mqtt.DefaultTopic
+}
+
+// Terms returns what the replicas of a topic list in their term indexes, if they have any.
+func Terms(name string, settings map[string]string) (_ mqtt.Terms, indexed bool) {
+	name = api.OriginalTopic(name) // a deleted topic may come back
+	return mqtt.Terms{Topic: tenancy.Local(name)}, StoresMQTT(name, settings)
 }
 
 // SplitMQTTFilters returns the filters in a value of MQTTFiltersSetting.

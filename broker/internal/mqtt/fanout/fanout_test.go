@@ -32,6 +32,11 @@ func (l *cyclicLog) Bounds(context.Context, *rules.Source) (_, _ record.Offset, 
 	return 0, record.Offset(l.end.Load()), nil
 }
 
+// Search answers as a leader without an index does.
+func (l *cyclicLog) Search(_ context.Context, _ *rules.Source, q Query) (Candidates, error) {
+	return Candidates{End: q.From}, nil
+}
+
 func (l *cyclicLog) Fetch(
 	ctx context.Context, _ *rules.Source, offset record.Offset, _ int, _ time.Duration,
 ) api.FetchResult {

@@ -33,6 +33,7 @@ type feed struct {
 	base        record.Offset
 	live        *scan // nil until the partition has answered
 	recent, old scanPool
+	indexed     scanPool // for the cursors that are far behind, as long as the index helps them
 }
 
 // scanPool has catch-up scans. The first poolScans of them run. One more may wait and collect cursors.
@@ -42,25 +43,36 @@ type scanPool struct{ scans []*scan }
 type scan struct {
 	offset  record.Offset
 	cursors map[*cursor]struct{}
+	// searchAt is the offset from which the scan next looks for cursors that need a search.
+	searchAt record.Offset
 }
 
 // cursor gets the records of its scan that are not before from.
 type cursor struct {
 	feed *feed
+	of   *Subscriber
 	scan *scan // nil: stopped
 	from record.Offset
+	searched
 }
 
-func newScan(offset record.Offset) *scan { return &scan{offset, map[*cursor]struct{}{}} }
+func newScan(offset record.Offset) *scan {
+	return &scan{offset: offset, cursors: map[*cursor]struct{}{}}
+}
 
 func (c *cursor) position() record.Offset {
 	if c.scan == nil {
 		return c.from
 	}
-	return max(c.from, c.scan.offset)
+	return c.candidates.first(max(c.from, c.scan.offset))
 }
 
-func (c *cursor) join(s *scan) { c.scan, s.cursors[c] = s, struct{}{} }
+func (c *cursor) join(s *scan) {
+	c.scan, s.cursors[c] = s, struct{}{}
+	if s == c.feed.live {
+		c.searched = searched{}
+	}
+}
 
 func (c *cursor) leave() {
 	if c.scan != nil {
@@ -75,6 +87,8 @@ func (f *feed) place(c *cursor) {
 	if behind := f.live.offset - c.from; behind <= 0 {
 		c.join(f.live)
 		return
+	} else if behind > recentRecords && c.searchPause == 0 && c.worthSearching() {
+		p = &f.indexed
 	} else if behind > recentRecords {
 		p = &f.old
 	}
@@ -118,11 +132,14 @@ func (f *feed) begin(base, end record.Offset) *scan {
 // follow runs a scan to its end. The live scan has no pool.
 func (f *feed) follow(s *scan, p *scanPool) {
 	for f.ctx.Err() == nil {
-		source, offset := f.next(s, p)
+		if p != nil {
+			f.search(s, p)
+		}
+		source, offset, maxBytes := f.next(s, p)
 		if source == nil {
 			return
 		}
-		read := f.hub.cfg.Log.Fetch(f.ctx, source, offset, scanBytes, scanWait)
+		read := f.hub.cfg.Log.Fetch(f.ctx, source, offset, maxBytes, scanWait)
 		if start := logStart(read.Err); start > offset {
 			read = api.FetchResult{Read: record.Read{Next: start}}
 		}
@@ -142,12 +159,13 @@ func logStart(err error) record.Offset {
 	return 0
 }
 
-// next returns where a scan reads. It returns no source when a catch-up scan has no cursor left that is behind.
-func (f *feed) next(s *scan, p *scanPool) (*rules.Source, record.Offset) {
+// next returns where and how much a scan reads. It returns no source when a catch-up scan has no cursor left that is
+// behind.
+func (f *feed) next(s *scan, p *scanPool) (_ *rules.Source, _ record.Offset, maxBytes int) {
 	f.hub.mu.Lock()
 	defer f.hub.mu.Unlock()
 	if p == nil {
-		return f.source, s.offset
+		return f.source, s.offset, scanBytes
 	}
 	first := f.live.offset
 	for c := range s.cursors {
@@ -155,8 +173,12 @@ func (f *feed) next(s *scan, p *scanPool) (*rules.Source, record.Offset) {
 			break
 		}
 	}
+	maxBytes = scanBytes
+	if first-s.offset >= searchRecords {
+		maxBytes = candidateBytes
+	}
 	if s.offset = first; first < f.live.offset {
-		return f.source, first
+		return f.source, first, maxBytes
 	}
 	for c := range s.cursors {
 		c.join(f.live)
@@ -165,7 +187,7 @@ func (f *feed) next(s *scan, p *scanPool) (*rules.Source, record.Offset) {
 		waiting := p.scans[poolScans-1]
 		f.hub.cfg.Go(func() { f.follow(waiting, p) })
 	}
-	return nil, 0
+	return nil, 0, 0
 }
 
 // dispatch offers records to a scan's cursors. No scan passes the live one.

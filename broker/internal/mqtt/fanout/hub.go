@@ -4,6 +4,8 @@
 // scan. If the queue is full, the cursor stops. Later it joins a catch-up scan, which it shares with other cursors that
 // are behind. So a slow subscriber neither loses a message nor delays others.
 //
+// A catch-up scan skips the records that, by the partition's index, none of its cursors wants (search.go).
+//
 // A subscription to $topic/NAME reads that topic's partitions, and all others read the partitions of the rules. Each of
 // these sets is a view, which is read only while it has subscribers.
 package fanout
@@ -28,6 +30,8 @@ type Log interface {
 	Fetch(ctx context.Context, from *rules.Source, offset record.Offset, maxBytes int, wait time.Duration) api.FetchResult
 	// Bounds returns the offset at which a partition began to serve MQTT, and its end.
 	Bounds(context.Context, *rules.Source) (base, end record.Offset, err error)
+	// Search asks a partition's index for the records that may match. It makes one attempt.
+	Search(context.Context, *rules.Source, Query) (Candidates, error)
 }
 
 // Config is what the hubs of a broker share.

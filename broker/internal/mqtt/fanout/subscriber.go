@@ -106,7 +106,7 @@ func (s *Subscriber) open(f *feed) {
 			since = min(since, sub.Since[id])
 		}
 	}
-	s.cursors[f] = &cursor{feed: f, from: max(since, f.base, s.start.Positions[id])}
+	s.cursors[f] = &cursor{feed: f, of: s, from: max(since, f.base, s.start.Positions[id])}
 	f.place(s.cursors[f])
 }
 

@@ -82,6 +82,7 @@ var (
 func (s *Service) handleCalls() {
 	methodLiveSubscriber.Handle(s.Route.Peers, route.Coded(s.Route, s.onLiveSubscriber))
 	methodLease.Handle(s.Route.Peers, s.onLease)
+	methodSearch.Handle(s.Route.Peers, route.Coded(s.Route, s.onSearch))
 	handle(s, methodStoredSubscriber, (*coordinator).onStoredSubscriber)
 	handle(s, methodExport, (*coordinator).onExport)
 	handle(s, methodImport, (*coordinator).onImport)
