@@ -199,7 +199,8 @@ func TestSearchesCostLessThanTheyCanSave(t *testing.T) {
 					t.Fatalf("%s: got %v", name, got)
 				}
 			}
-			if searches, reads := int(log.searches.Load()), int(log.reads.Load()); searches > c.searches || reads > c.reads {
+			searches, reads := int(log.searches.Load()), int(log.reads.Load())
+			if searches > c.searches || reads > c.reads {
 				t.Errorf("%s: %d searches and %d reads", name, searches, reads)
 			}
 		})
@@ -223,7 +224,8 @@ func TestLongBacklogsDelayNoShortOne(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 		}
 		got := takeAll(wakeAt(h, nil, fleetRecords, "commands/b/#"))
-		if reads := int(log.reads.Load()); !slices.Equal(got, log.matching("commands/b/#")) || reads > len(log.batches)/4 {
+		reads := int(log.reads.Load())
+		if !slices.Equal(got, log.matching("commands/b/#")) || reads > len(log.batches)/4 {
 			t.Errorf("got %v after %d reads", got, reads)
 		}
 	})
@@ -254,7 +256,8 @@ func TestAnyAnswerOfTheIndexKeepsEveryMessage(t *testing.T) {
 		h := startHub(t, log)
 		var wg sync.WaitGroup
 		for seed, filters := range [][]string{
-			{"commands/1"}, {"commands/2", "+/burst"}, {"commands/+", "commands/3"}, {"+/4", "+/5"}, {"commands/burst/#"}, {"#"},
+			{"commands/1"}, {"commands/2", "+/burst"}, {"commands/+", "commands/3"}, {"+/4", "+/5"},
+			{"commands/burst/#"}, {"#"},
 		} {
 			wg.Go(func() {
 				rng, s := rand.New(rand.NewPCG(uint64(seed), 0)), wakeAt(h, nil, fleetRecords, filters...)
