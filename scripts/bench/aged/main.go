@@ -32,10 +32,11 @@ type row struct {
 
 // scenario is rows that run on one cluster, in this order.
 type scenario struct {
-	brokers int
-	prepare func(*trial, context.Context) error // may be nil
-	rows    []row
-	flags   []string
+	brokers   int
+	prepare   func(*trial, context.Context) error // may be nil
+	rows      []row
+	flags     []string
+	listeners []string // beside Kafka's
 }
 
 var scenarios = []scenario{
@@ -47,6 +48,7 @@ var scenarios = []scenario{
 	{brokers: 1, rows: []row{{"aborted", (*trial).aborted}}},
 	{brokers: 1, rows: []row{{"churn", (*trial).churn}}},
 	{brokers: 1, rows: []row{{"large", (*trial).large}}},
+	{brokers: 3, rows: []row{{"devices", (*trial).devices}}, listeners: []string{"mqtt"}},
 }
 
 func rowNames() (names []string) {

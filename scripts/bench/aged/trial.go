@@ -30,7 +30,8 @@ func (t *trial) play(ctx context.Context, s scenario) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, t.timeout)
 	defer cancel()
 	flags := append([]string{"--memory-limit", fmt.Sprintf("%dMiB", t.limitMiB)}, s.flags...)
-	config := procs.Config{Binary: t.binary, Brokers: s.brokers, Extra: flags, Kafka: true, Metrics: true}
+	config := procs.Config{Binary: t.binary, Brokers: s.brokers, Extra: flags, Kafka: true, Metrics: true,
+		Listeners: s.listeners}
 	cluster, cl, err := procs.Serve(ctx, config)
 	if err != nil {
 		return err
