@@ -87,7 +87,7 @@ func (f *feed) place(c *cursor) {
 	if behind := f.live.offset - c.from; behind <= 0 {
 		c.join(f.live)
 		return
-	} else if behind > recentRecords && c.searchPause == 0 && c.worthSearching() {
+	} else if behind > recentRecords && c.searchPause == 0 && c.worthSearching(searchRecords) {
 		p = &f.indexed
 	} else if behind > recentRecords {
 		p = &f.old

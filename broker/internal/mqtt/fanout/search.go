@@ -3,6 +3,7 @@ package fanout
 import (
 	"slices"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/buggify"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt/rules"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
@@ -45,6 +46,9 @@ const (
 	CandidatesMax = 128
 )
 
+// freeSearch treats searches as costing nothing, so that a short backlog gets one.
+var freeSearch = buggify.New("mqtt-search", 2)
+
 // Query asks for the records in [From, To) that have all terms of at least one clause.
 type Query struct {
 	Clauses  [][]uint64
@@ -76,17 +80,17 @@ func (c *cursor) searchEnd() record.Offset {
 	return min(c.of.start.Connected[c.feed.source.ID], c.feed.live.offset)
 }
 
-// searchCost is in records.
-func (c *cursor) searchCost() record.Offset {
-	return searchRecords * record.Offset(len(c.of.subscriptions))
+// searchCost is in records, as is the cost for one filter.
+func (c *cursor) searchCost(perFilter record.Offset) record.Offset {
+	return perFilter * record.Offset(len(c.of.subscriptions))
 }
 
 // worthSearching is false for a named topic, all of whose records match.
-func (c *cursor) worthSearching() bool {
+func (c *cursor) worthSearching(perFilter record.Offset) bool {
 	if c.feed.view.named != "" || len(c.of.subscriptions) > searchFilters {
 		return false
 	}
-	return c.searchEnd()-c.position() > c.searchCost()
+	return c.searchEnd()-c.position() > c.searchCost(perFilter)
 }
 
 // query leaves out the subscriptions with QoS 0, which get nothing from before the connection.
@@ -126,13 +130,17 @@ func (f *feed) searching(s *scan) (cursors []*cursor) {
 	if s.offset < s.searchAt {
 		return nil
 	}
-	s.searchAt = s.offset + searchRecords
+	perFilter := record.Offset(searchRecords)
+	if freeSearch.Fires() {
+		perFilter = 0
+	}
+	s.searchAt = s.offset + perFilter
 	budget := f.live.offset - s.offset
 	for c := range s.cursors {
-		if c.position() < c.searchAt || !c.worthSearching() {
+		if c.position() < c.searchAt || !c.worthSearching(perFilter) {
 			continue
 		}
-		budget -= c.searchCost()
+		budget -= c.searchCost(perFilter)
 		if budget < 0 {
 			return nil
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/internal/base/buggify"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 )
@@ -37,6 +38,7 @@ func (s suite) sum(series string) (sum float64) {
 
 func TestResumeSkipsTheMessagesOfOthers(t *testing.T) {
 	t.Parallel()
+	t.Cleanup(buggify.Suspend())
 	const rounds, bursts, burst = 3, 10, 500
 	s := suite{t, brokertest.Start(t, brokertest.Options{Tune: func(cfg *broker.Config) {
 		withMQTT(cfg)
