@@ -35,7 +35,11 @@ func (r *Replica) SearchTerms(ctx context.Context, q TermQuery) (_ []record.Offs
 		return nil, q.From, nil
 	}
 	start, next := r.Bounds()
-	found, end, err := x.index.Search(ctx, q.Clauses, max(q.From, start), min(q.To, next), q.Limit)
+	to := min(q.To, next)
+	found, end, err := x.index.Search(ctx, q.Clauses, max(q.From, start), to, q.Limit)
+	if end < to {
+		x.update.wakeUp() // the memtable may be full, and a search does not flush it
+	}
 	if errors.Is(err, keyindex.ErrBuilding) {
 		return nil, q.From, nil
 	}

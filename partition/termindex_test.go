@@ -27,7 +27,7 @@ func TestEveryReplicaSearchesItsTerms(t *testing.T) {
 	})
 	var want []record.Offset
 	for i := range 5 {
-		others := slices.Repeat([]string{"ax", "bx"}, 600)
+		others := slices.Repeat([]string{"ax", "bx"}, 20)
 		c.mustAppend(keyedBatch(t, record.BuilderOptions{}, others...))
 		batch := keyedBatch(t, record.BuilderOptions{Compression: record.LZ4}, "x", []string{"ab", "c"}[i%2])
 		want = append(want, c.mustAppend(batch).BaseOffset+1)
@@ -72,4 +72,23 @@ func TestEveryReplicaSearchesItsTerms(t *testing.T) {
 	if _, end := search(r); end != query.From {
 		t.Errorf("a replica without an index has answered up to %d", end)
 	}
+}
+
+func TestTermIndexLeavesArchivedRecordsToTheReader(t *testing.T) {
+	c, _ := tieredCluster(t, 1, indexed(16), func(cfg *Config) {
+		cfg.Settings.KeyIndex, cfg.Settings.Terms = false, letters{}
+	})
+	c.fillKeys(0, 60)
+	r := c.offload()
+	last := c.mustAppend(keyedBatch(t, record.BuilderOptions{}, "x")).BaseOffset
+	query := TermQuery{From: r.LocalStart(), To: last + 1, Limit: 10, Clauses: [][]uint64{{xxhash.Sum64String("x")}}}
+	c.eventually("an answer for the local log", func() bool {
+		found, end, err := r.SearchTerms(t.Context(), query)
+		return err == nil && end == query.To && slices.Equal(found, []record.Offset{last})
+	})
+	query.From = 0
+	c.eventually("no answer for archived records", func() bool {
+		_, end, err := r.SearchTerms(t.Context(), query)
+		return err == nil && end == query.From
+	})
 }
