@@ -49,6 +49,10 @@ var scenarios = []scenario{
 	{brokers: 1, rows: []row{{"churn", (*trial).churn}}},
 	{brokers: 1, rows: []row{{"large", (*trial).large}}},
 	{brokers: 3, rows: []row{{"devices", (*trial).devices}}, listeners: []string{"mqtt"}},
+	{brokers: 1, rows: []row{{"unsettled", (*trial).unsettled}}, listeners: []string{"amqp"}},
+	{brokers: 3, rows: []row{{"workers", (*trial).workers}}, listeners: []string{"amqp"}},
+	{brokers: 1, rows: []row{{"delays", (*trial).delays}}, listeners: []string{"amqp"}},
+	{brokers: 3, rows: []row{{"queues", (*trial).manyQueues}}, listeners: []string{"amqp"}},
 }
 
 func rowNames() (names []string) {
