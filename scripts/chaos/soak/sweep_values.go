@@ -67,6 +67,7 @@ var dimensions = []dimension{
 	{"prefetch", []value{
 		{name: "small", set: func(t *trial) { t.smallPrefetch = true }},
 		{name: "large", set: unchanged},
+		{name: "unlimited", set: func(t *trial) { t.unlimitedPrefetch = true }},
 	}},
 	{"position", []value{
 		{name: "live", set: unchanged},
@@ -79,6 +80,8 @@ var dimensions = []dimension{
 		{name: "compacted", set: func(t *trial) { t.shape = &compactedLog }},
 		{name: "aborted", set: func(t *trial) { t.shape = &logWithAborts }},
 		{name: "tiered", set: func(t *trial) { t.shape = &tieredLog }},
+		{name: "crowded", set: func(t *trial) { t.shape = &crowdedLog }},
+		{name: "unsettled", set: func(t *trial) { t.shape = &unsettledLog }},
 	}},
 	{"neighbour", []value{
 		{name: "none", set: unchanged},
@@ -86,6 +89,10 @@ var dimensions = []dimension{
 		neighbourValue("bulk-writer", traffic{driver: &franzDriver, size: 500_000, pause: 25 * time.Millisecond}),
 		neighbourValue("slow-reader",
 			traffic{driver: &mqttDriver, size: 500_000, pause: steadyPause, burst: true, readers: 6, task: slowTask}),
+		neighbourValue("full-workers",
+			traffic{driver: &pikaDriver, size: 100_000, pause: steadyPause, behind: true, readers: 40, task: slowTask}),
+		neighbourValue("fan-out", traffic{driver: &fanOutDriver, size: 1_000_000, pause: time.Second, readers: 1}),
+		neighbourValue("delays", traffic{driver: &delayDriver, size: 300, pause: steadyPause, burst: true, readers: 1}),
 	}},
 	{"memory", []value{
 		{name: "512MiB", set: func(t *trial) { t.memoryLimit = 512 << 20 }},
@@ -120,6 +127,10 @@ func (t *trial) sensible() bool {
 	}
 	needsKafkaLog := t.compressed || t.shape == &compactedLog || t.shape == &logWithAborts
 	tooLarge := d.sizeMax > 0 && t.size > d.sizeMax
+	needsAMQP, speaksAMQP := t.unlimitedPrefetch || t.shape == &unsettledLog, d == &amqpDriver || d == &pikaDriver
+	if needsAMQP && !speaksAMQP || t.shape == &crowdedLog && d != &mqttDriver {
+		return false
+	}
 	return !tooLarge && (d.kafkaLog || !needsKafkaLog) && !(d.fixedPrefetch && t.smallPrefetch)
 }
 
@@ -150,7 +161,7 @@ func clientValues() (values []value) {
 }
 
 func neighbourValue(name string, neighbour traffic) value {
-	return value{name: name, set: func(t *trial) { t.neighbour = &neighbour }}
+	return value{name: name, set: func(t *trial) { t.neighbour = &neighbour }, needs: neighbour.driver.needs}
 }
 
 // eventValue stands for the events of the schedule whose names match a pattern.

@@ -57,6 +57,9 @@ func (t traffic) prefetchCount(large int) int {
 	if t.smallPrefetch {
 		return 1
 	}
+	if t.unlimitedPrefetch {
+		return 0
+	}
 	return min(large, prefetchedBytes/t.size)
 }
 

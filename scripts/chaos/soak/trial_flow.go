@@ -47,6 +47,8 @@ type traffic struct {
 	behind        bool      // the readers begin with a backlog
 	uncached      bool      // no cache holds the logs when the readers start
 	shape         *logShape // nil: a new log
+
+	unlimitedPrefetch bool
 }
 
 // backlog returns a number of messages.

@@ -32,11 +32,20 @@ func declareQueue(_ context.Context, f *flow) error {
 }
 
 func (f *flow) writeAMQP(broker int, use func(sender) error) error {
+	return f.writeToExchange(broker, "", nil, use)
+}
+
+// writeToExchange calls headers, unless it is nil, for each message.
+func (f *flow) writeToExchange(broker int, exchange string, headers func() amqp.Table, use func(sender) error) error {
 	p := f.amqpProber()
 	return p.connect(f.addrs["amqp"][broker], func(ch *amqp.Channel) error {
 		return use(func(messages []outgoing) error {
-			return p.publishMany(ch, "", len(messages), func(i int) (amqp.Publishing, func()) {
-				return amqp.Publishing{Body: messages[i].body}, messages[i].acknowledged
+			return p.publishMany(ch, exchange, len(messages), func(i int) (amqp.Publishing, func()) {
+				m := amqp.Publishing{Body: messages[i].body}
+				if headers != nil {
+					m.Headers = headers()
+				}
+				return m, messages[i].acknowledged
 			})
 		})
 	})
@@ -77,7 +86,8 @@ func (f *flow) mqttTopic() string { return "probes/" + f.name }
 
 // createSessions leaves a persistent session for each reader.
 func createSessions(ctx context.Context, f *flow) error {
-	if err := f.createTopic(ctx, f.name, 1, map[string]string{"mqtt.filters": f.mqttTopic()}); err != nil {
+	filters := f.mqttTopic() + "," + f.othersTopics() + "/#"
+	if err := f.createTopic(ctx, f.name, 1, map[string]string{"mqtt.filters": filters}); err != nil {
 		return err
 	}
 	subscribe := func(open context.Context, c mqtt.Client) error {
