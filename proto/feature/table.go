@@ -269,6 +269,10 @@ const (
 	// SettledGaps: settled records and their commands go behind an unsettled record. Older brokers do not expect the
 	// gaps in such a log when they copy it to a new replica or back it up.
 	SettledGaps Level = 13
+
+	// HeldMessages: memory bounds the messages that AMQP and JMS consumers hold. An older leader would adopt only the
+	// first 125,000 of their locks, and leave the others locked.
+	HeldMessages Level = 13
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.

@@ -8,7 +8,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 // hoarder reads all messages and settles none.
@@ -29,10 +28,7 @@ func TestMemoryBoundsAConsumerWithoutAPrefetchLimit(t *testing.T) {
 		cfg.Memory.LimitBytes = 420 << 20
 		cfg.Seams.Messaging = func(b *broker.Broker, ops mq.Operations) { operations.Store(b, ops) }
 	}})
-	want := int64(420 << 20 / 4096)
-	if feature.Newest < feature.HeldMessages {
-		want = 65535
-	}
+	const want = 420 << 20 / 4096
 	a, q, greedy := connect(t, c, 1), named("q"), new(hoarder)
 	a.declare(mq.QueueDefinition{Name: q, Durable: true})
 	a.publish(q, 1, messages)
@@ -45,5 +41,5 @@ func TestMemoryBoundsAConsumerWithoutAPrefetchLimit(t *testing.T) {
 		}
 		return nil
 	})
-	a.consume(q, mq.ConsumerInfo{Prefetch: 1}).expect(1, int(want)+1)
+	a.consume(q, mq.ConsumerInfo{Prefetch: 1}).expect(1, want+1)
 }
