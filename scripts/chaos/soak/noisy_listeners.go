@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/flotilla-log/flotilla/scripts/internal/openwire"
+	"github.com/flotilla-log/flotilla/scripts/internal/pulsarwire"
 	"github.com/flotilla-log/flotilla/scripts/measure"
 )
 
@@ -48,7 +49,7 @@ func (n *noisyTenant) listeners() []noisyListener {
 	amqpFrame := func(kind, channel byte, payload string) string {
 		return string([]byte{kind, 0, channel}) + sized(payload) + "\xce"
 	}
-	pulsarLogin := protoFields{1: "soak", 3: noisyUser + ":" + n.password, 4: 20, 5: "basic"}
+	pulsarLogin := pulsarwire.Fields{1: "soak", 3: noisyUser + ":" + n.password, 4: 20, 5: "basic"}
 	return []noisyListener{
 		{"kafka", n.procs.KafkaAddrs()[0], sized("\x00\x12\x00\x00\x00\x00\x00\x01\xff\xff"), // ApiVersions
 			bigEndian(8<<20) + "\x00\x00\x00\x07\x00\x00\x00\x02\xff\xff"}, // Produce
@@ -62,7 +63,7 @@ func (n *noisyTenant) listeners() []noisyListener {
 			amqpFrame(1, 1, "\x00\x14\x00\x0a\x00")+ // channel.open
 				amqpFrame(1, 1, "\x00\x3c\x00\x28\x00\x00\x00\x01q\x00")+ // basic.publish
 				amqpFrame(2, 1, "\x00\x3c\x00\x00"+bigEndian(0)+bigEndian(4<<20)+"\x00\x00")),
-		raw("pulsar", sized(sized(protoFields{1: pulsarConnect, pulsarConnect: pulsarLogin.encode()}.encode())),
+		raw("pulsar", sized(sized(pulsarwire.Fields{1: pulsarwire.Connect, pulsarwire.Connect: pulsarLogin.Encode()}.Encode())),
 			bigEndian(1<<20)+bigEndian(16)),
 		web("sqs", "/", 4<<20),
 		raw("mqtt", "\x10\x0c\x00\x04MQTT\x04\x02\x00\x00\x00\x00", "\x30\x80\x80\x3c"), // CONNECT; PUBLISH of 960 KiB

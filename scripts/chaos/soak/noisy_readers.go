@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/flotilla-log/flotilla/scripts/internal/pulsarwire"
 )
 
 // stalledReader is a client that asks for much and then stops reading.
@@ -44,9 +46,9 @@ func (n *noisyTenant) stalledReaders() []stalledReader {
 	sqs := func(action, body string) string {
 		return send("POST", "/", "Content-Type: application/x-amz-json-1.0\r\nX-Amz-Target: AmazonSQS."+action, body)
 	}
-	pulsar := func(kind int, command protoFields) string {
-		base := protoFields{1: kind, protowire.Number(kind): command.encode()}
-		return sized(sized(base.encode()))
+	pulsar := func(kind int, command pulsarwire.Fields) string {
+		base := pulsarwire.Fields{1: kind, protowire.Number(kind): command.Encode()}
+		return sized(sized(base.Encode()))
 	}
 	selector := strings.Repeat("a=1 OR ", 1100) + "a=1"
 	const subscription = "/v1/projects/soak/subscriptions/stalled"
@@ -62,8 +64,8 @@ func (n *noisyTenant) stalledReaders() []stalledReader {
 		{"pulsar", 8, login["pulsar"] + repeatFor(200, func(i int) string {
 			topic := fmt.Sprint("persistent://public/default/", noisyTopic, "-partition-", i%noisyPartitions)
 			// A non-durable Shared subscription from the earliest message.
-			subscribe := protoFields{1: topic, 2: fmt.Sprint("stalled-", i), 3: 1, 4: i, 5: i, 8: 0, 13: 1}
-			return pulsar(pulsarSubscribe, subscribe) + pulsar(pulsarFlow, protoFields{1: i, 2: 1000})
+			subscribe := pulsarwire.Fields{1: topic, 2: fmt.Sprint("stalled-", i), 3: 1, 4: i, 5: i, 8: 0, 13: 1}
+			return pulsar(pulsarwire.Subscribe, subscribe) + pulsar(pulsarwire.Flow, pulsarwire.Fields{1: i, 2: 1000})
 		}), "\x08\x0d"}, // SUCCESS
 		{"mqtt", 50, login["mqtt"] + "\x82\x06\x00\x01\x00\x01#\x01", "\x90\x03\x00\x01\x01"}, // SUBSCRIBE; SUBACK
 		{"sqs", 200, sqs("CreateQueue", `{"QueueName":"idle"}`) +

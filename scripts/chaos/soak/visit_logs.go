@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/scripts/internal/pulsarwire"
 )
 
 func (v visit) viaClassicGroup(ctx context.Context) error {
@@ -122,23 +123,23 @@ func (v visit) viaPulsar(context.Context) error {
 		durable = 0
 	}
 	c := v.dialPulsarLeader(topic)
-	defer c.close()
-	c.send(pulsarSubscribe, protoFields{1: topic, 2: v.id, 3: pulsarExclusive, 4: 0, 5: 0, 6: v.id, 8: durable}, "")
-	c.await(pulsarSuccess)
-	c.send(pulsarProducer, protoFields{1: topic, 2: 0, 3: 1, 4: v.id}, "")
-	c.await(pulsarProducerSuccess)
-	metadata := protoFields{1: v.id, 2: 0, 3: int(time.Now().UnixMilli())}
-	c.send(pulsarSend, protoFields{1: 0, 2: 0}, sized(metadata.encode())+v.id)
-	c.await(pulsarReceipt)
-	c.send(pulsarFlow, protoFields{1: 0, 2: 1}, "")
-	c.await(pulsarMessage)
-	if c.err != nil {
-		return c.err
+	defer c.Close()
+	c.Send(pulsarwire.Subscribe, pulsarwire.Fields{1: topic, 2: v.id, 3: pulsarExclusive, 4: 0, 5: 0, 6: v.id, 8: durable}, "")
+	c.Await(pulsarwire.Success)
+	c.Send(pulsarwire.Producer, pulsarwire.Fields{1: topic, 2: 0, 3: 1, 4: v.id}, "")
+	c.Await(pulsarwire.ProducerSuccess)
+	metadata := pulsarwire.Fields{1: v.id, 2: 0, 3: int(time.Now().UnixMilli())}
+	c.Send(pulsarwire.Send, pulsarwire.Fields{1: 0, 2: 0}, sized(metadata.Encode())+v.id)
+	c.Await(pulsarwire.Receipt)
+	c.Send(pulsarwire.Flow, pulsarwire.Fields{1: 0, 2: 1}, "")
+	c.Await(pulsarwire.Message)
+	if c.Err != nil {
+		return c.Err
 	}
-	body := c.payload()
+	body := c.Payload()
 	if !v.abandons {
-		c.send(unsubscribe, protoFields{1: 0, 2: 2}, "")
-		c.await(pulsarSuccess)
+		c.Send(unsubscribe, pulsarwire.Fields{1: 0, 2: 2}, "")
+		c.Await(pulsarwire.Success)
 	}
-	return errors.Join(c.err, v.expect(body))
+	return errors.Join(c.Err, v.expect(body))
 }

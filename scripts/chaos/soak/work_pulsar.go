@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/flotilla-log/flotilla/scripts/internal/pulsarwire"
 )
 
 func init() { register("pulsar", pulsarDeduplication) }
@@ -53,7 +55,7 @@ func (w *workload) enableDeduplication(ctx context.Context) error {
 
 func producePulsar(w *workload, l *ledger) {
 	const window = 3
-	c := &pulsarConn{err: net.ErrClosed}
+	c := &pulsarwire.Conn{Err: net.ErrClosed}
 	w.send(250*time.Millisecond, func(n int) error {
 		var bodies [window]string
 		var acknowledged [window]func()
@@ -61,43 +63,43 @@ func producePulsar(w *workload, l *ledger) {
 			bodies[i], acknowledged[i] = l.next("", 0)
 		}
 		return w.retry(func(context.Context) error {
-			if c.err != nil {
-				c.close()
+			if c.Err != nil {
+				c.Close()
 				c = w.dialPulsarLeader(pulsarTopic)
-				c.send(pulsarProducer, protoFields{1: pulsarTopic, 2: 0, 3: 0, 4: "soak"}, "")
-				c.await(pulsarProducerSuccess)
+				c.Send(pulsarwire.Producer, pulsarwire.Fields{1: pulsarTopic, 2: 0, 3: 0, 4: "soak"}, "")
+				c.Await(pulsarwire.ProducerSuccess)
 			}
 			for i, body := range bodies {
-				metadata := protoFields{1: "soak", 2: n*window + i, 3: int(time.Now().UnixMilli())}
-				c.send(pulsarSend, protoFields{1: 0, 2: n*window + i}, sized(metadata.encode())+body)
+				metadata := pulsarwire.Fields{1: "soak", 2: n*window + i, 3: int(time.Now().UnixMilli())}
+				c.Send(pulsarwire.Send, pulsarwire.Fields{1: 0, 2: n*window + i}, sized(metadata.Encode())+body)
 			}
 			for _, done := range acknowledged {
-				if c.await(pulsarReceipt) != nil {
+				if c.Await(pulsarwire.Receipt) != nil {
 					done()
 				}
 			}
-			return c.err
+			return c.Err
 		})
 	})
 }
 
 func consumePulsar(w *workload, r *reader, topic string, kind int) error {
 	c := w.dialPulsarLeader(topic)
-	defer c.close()
-	defer context.AfterFunc(w.ctx, c.close)()
-	c.send(pulsarSubscribe, protoFields{1: topic, 2: "pulses", 3: kind, 4: 0, 5: 0, 13: 1}, "") // Earliest
-	c.await(pulsarSuccess)
+	defer c.Close()
+	defer context.AfterFunc(w.ctx, c.Close)()
+	c.Send(pulsarwire.Subscribe, pulsarwire.Fields{1: topic, 2: "pulses", 3: kind, 4: 0, 5: 0, 13: 1}, "") // Earliest
+	c.Await(pulsarwire.Success)
 	for {
 		asked := time.Now()
-		c.send(pulsarFlow, protoFields{1: 0, 2: 1}, "")
-		id := c.await(pulsarMessage).text(2)
-		if c.err != nil {
-			return c.err
+		c.Send(pulsarwire.Flow, pulsarwire.Fields{1: 0, 2: 1}, "")
+		id := c.Await(pulsarwire.Message).Text(2)
+		if c.Err != nil {
+			return c.Err
 		}
-		entry := fmt.Sprint(decodeFields([]byte(id))[2])
-		r.received(c.payload(), entry, asked)
-		c.send(pulsarAck, protoFields{1: 0, 2: 0, 3: id, 8: 0}, "")
-		if response := c.await(pulsarAckResponse); response != nil && response[4] == nil {
+		entry := fmt.Sprint(pulsarwire.Decode([]byte(id))[2])
+		r.received(c.Payload(), entry, asked)
+		c.Send(pulsarwire.Ack, pulsarwire.Fields{1: 0, 2: 0, 3: id, 8: 0}, "")
+		if response := c.Await(pulsarwire.AckResponse); response != nil && response[4] == nil {
 			r.settled(entry)
 		}
 	}

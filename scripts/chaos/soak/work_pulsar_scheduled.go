@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"time"
+
+	"github.com/flotilla-log/flotilla/scripts/internal/pulsarwire"
 )
 
 func init() { register("pulsar-scheduled", pulsarScheduled) }
@@ -17,18 +19,18 @@ func pulsarScheduled(ctx context.Context, w *workload) error {
 		return err
 	}
 	const delay, distant = 2 * time.Second, 200
-	l, c := w.ledger(), &pulsarConn{err: net.ErrClosed}
+	l, c := w.ledger(), &pulsarwire.Conn{Err: net.ErrClosed}
 	schedule := func(body string, delay time.Duration) {
 		now := time.Now()
-		metadata := protoFields{1: "soak", 2: 0, 3: int(now.UnixMilli()), 19: int(now.Add(delay).UnixMilli())}
-		c.send(pulsarSend, protoFields{1: 0, 2: 0}, sized(metadata.encode())+body)
+		metadata := pulsarwire.Fields{1: "soak", 2: 0, 3: int(now.UnixMilli()), 19: int(now.Add(delay).UnixMilli())}
+		c.Send(pulsarwire.Send, pulsarwire.Fields{1: 0, 2: 0}, sized(metadata.Encode())+body)
 	}
 	w.send(250*time.Millisecond, func(int) error {
-		if c.err != nil {
-			c.close()
+		if c.Err != nil {
+			c.Close()
 			c = w.dialPulsarLeader(remindersTopic)
-			c.send(pulsarProducer, protoFields{1: remindersTopic, 2: 0, 3: 0}, "")
-			c.await(pulsarProducerSuccess)
+			c.Send(pulsarwire.Producer, pulsarwire.Fields{1: remindersTopic, 2: 0, 3: 0}, "")
+			c.Await(pulsarwire.ProducerSuccess)
 		}
 		body, acknowledged := l.next("", delay)
 		for range distant {
@@ -36,12 +38,12 @@ func pulsarScheduled(ctx context.Context, w *workload) error {
 		}
 		schedule(body, delay)
 		for range distant + 1 {
-			c.await(pulsarReceipt)
+			c.Await(pulsarwire.Receipt)
 		}
-		if c.err == nil {
+		if c.Err == nil {
 			acknowledged()
 		}
-		return c.err
+		return c.Err
 	})
 	r := l.reader("subscription")
 	w.loop(200*time.Millisecond, func(int) error { return consumePulsar(w, r, remindersTopic, pulsarShared) })
