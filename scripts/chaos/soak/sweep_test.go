@@ -11,7 +11,7 @@ import (
 )
 
 func TestSweepCoversEveryPair(t *testing.T) {
-	const seed, trialsMax = 1, 100
+	const seed, trialsMax = 1, 120
 	all, _ := parseChoice("")
 	space := newSpace(all)
 	wanted, err := situationsIn(space)

@@ -121,10 +121,13 @@ var dimensions = []dimension{
 
 // sensible is called for each two values, with the other fields zero.
 func (t *trial) sensible() bool {
-	d := t.driver
-	if d == nil {
-		return true
+	if t.driver == nil {
+		return slices.ContainsFunc(drivers, t.suits)
 	}
+	return t.suits(t.driver)
+}
+
+func (t *trial) suits(d *driver) bool {
 	needsKafkaLog := t.compressed || t.shape == &compactedLog || t.shape == &logWithAborts
 	tooLarge := d.sizeMax > 0 && t.size > d.sizeMax
 	needsAMQP, speaksAMQP := t.unlimitedPrefetch || t.shape == &unsettledLog, d == &amqpDriver || d == &pikaDriver
