@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/broker/internal/tables"
@@ -55,6 +56,34 @@ func TestRetentionAndCompactionWaitOutAnOutage(t *testing.T) {
 			awaitCleaned(topic)
 		}
 	})
+}
+
+func TestSettledRecordsWaitForTheTable(t *testing.T) {
+	t.Parallel()
+	const records = 24
+	s := start(t, builtinCatalog(t), 1)
+	policy := []string{"queue", "true", "retention.bytes", smallSegments, "segment.bytes", smallSegments}
+	s.createRaw("t", policy...)
+	s.c.CreateTopic("without-table", 1, 1, policy...)
+	s.pause("t")
+	for _, topic := range []string{"t", "without-table"} {
+		for i, value := range largeValues(records) {
+			s.produce(topic, value)
+			messages, err := s.client.Queue(topic).Receive(t.Context(), 1, time.Hour)
+			s.must(err)
+			if i > 0 { // the first one stays unsettled
+				s.must(messages[0].Accept(t.Context()))
+			}
+		}
+	}
+	s.until("the other queue loses records", func() bool { return len(s.committed("without-table")) < records })
+	held := s.committed("t")
+	if len(held) != records {
+		t.Fatalf("the queue has lost %d records that its table lacks", records-len(held))
+	}
+	s.unpause("t")
+	s.awaitRows("t", held)
+	s.until("the queue loses records", func() bool { return len(s.committed("t")) < records })
 }
 
 func TestAnOutageOfTheStoreIsReported(t *testing.T) {
