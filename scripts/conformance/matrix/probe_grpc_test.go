@@ -3,7 +3,9 @@ package matrix
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/flotilla-log/flotilla/client"
@@ -14,7 +16,7 @@ const lockTime = 10 * time.Second
 
 func grpcStates() []*state {
 	return []*state{grpcQueue("queue", "grpc-queue", ""), grpcQueue("subscription", "grpc-subscription", "grpc-reader"),
-		grpcDelays(), grpcKeys()}
+		grpcDelays(), grpcGaps(), grpcKeys()}
 }
 
 func (s *session) grpc() (*client.Client, error) {
@@ -105,6 +107,59 @@ func grpcDelays() *state {
 		return expect("ready and delayed messages", []int64{got.Ready, got.Waiting}, []int64{0, 1})
 	}
 	return &state{name: "retry delays", id: id, declare: declare, check: check}
+}
+
+// grpcGaps has a delayed message, behind which the brokers remove settled ones in their next round.
+func grpcGaps() *state {
+	const id, passing = "grpc-gaps", 24
+	body := unique()
+	declare := func(s *session) error {
+		c, err := createGRPCTopic(s, id,
+			map[string]string{"queue": "true", "segment.bytes": "65536", "retention.bytes": "65536"})
+		if err != nil {
+			return err
+		}
+		q := c.Queue(id)
+		if err := q.Purge(s.ctx); err != nil {
+			return err
+		}
+		old := &client.Record{Value: []byte(body), Headers: []client.Header{client.Due(time.Now().Add(time.Hour))}}
+		err = q.Send(s.ctx, old)
+		for i := 0; i < passing && err == nil; i++ {
+			err = passMessage(s.ctx, q)
+		}
+		return err
+	}
+	check := func(s *session) error {
+		c, err := s.grpc()
+		if err != nil {
+			return err
+		}
+		messages, err := c.Queue(id).Browse(s.ctx, passing)
+		if err != nil {
+			return err
+		}
+		var bodies []string
+		for _, m := range messages {
+			bodies = append(bodies, fmt.Sprintf("%.20s", m.Value))
+		}
+		return expect("unsettled messages", bodies, []string{body})
+	}
+	return &state{name: "an old message among settled ones", id: id, declare: declare, check: check}
+}
+
+// passMessage sends and accepts a message of 16 KiB.
+func passMessage(ctx context.Context, q *client.Queue) error {
+	value := make([]byte, 16<<10)
+	rand.Read(value)
+	if err := q.Send(ctx, &client.Record{Value: value}); err != nil {
+		return err
+	}
+	messages, err := q.Receive(ctx, 1, lockTime)
+	if err != nil {
+		return err
+	}
+	return messages[0].Accept(ctx)
 }
 
 func grpcKeys() *state {

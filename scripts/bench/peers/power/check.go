@@ -26,6 +26,8 @@ func (w *workload) check(ctx context.Context) (string, error) {
 	}
 	compacted, err := w.checkTable(ctx)
 	errs = append(errs, err)
+	removed, err := w.checkUnsettled(ctx)
+	errs = append(errs, err)
 	result := checker.Check(w.rec.History(), checker.Options{MinAcks: 1, MinCommitted: 1, MinSettled: 1})
 	for _, a := range result.Anomalies {
 		errs = append(errs, errors.New(a.String()))
@@ -34,8 +36,8 @@ func (w *workload) check(ctx context.Context) (string, error) {
 		errs = append(errs, errors.New(result.Invalid))
 	}
 	n := result.Counts
-	return fmt.Sprintf("%d acknowledged records, %d transactions, %d settled messages, %d records compacted away",
-		n.Acked, n.Committed, n.Settled, compacted), errors.Join(errs...)
+	return fmt.Sprintf("%d acknowledged records, %d transactions, %d settled messages, %d records compacted away, "+
+		"%d removed behind unsettled ones", n.Acked, n.Committed, n.Settled, compacted, removed), errors.Join(errs...)
 }
 
 // finish ends the work in order. It reads the streams while the queue waits for its delayed messages.

@@ -128,6 +128,9 @@ func (o options) survive(ctx context.Context, c *cluster, w *workload, cuts int,
 		case n%5 == 4: // an odd period, so that both binaries are interrupted
 			when = "during recovery"
 			c.startPartly(ctx, w.rng.Float64())
+		case n%5 == 3:
+			when = "while segments are rewritten"
+			err = serveUntilRewrite(ctx, c, w)
 		default:
 			err = serve(ctx, c, w, 0)
 		}
@@ -179,4 +182,15 @@ func serve(ctx context.Context, c *cluster, w *workload, bytes int64) error {
 		return err
 	}
 	return measure.Pause(ctx, time.Duration(w.rng.Int64N(int64(time.Second))))
+}
+
+// serveUntilRewrite is like serve, but returns at a random time after the brokers have begun to rewrite segments.
+func serveUntilRewrite(ctx context.Context, c *cluster, w *workload) error {
+	if err := serve(ctx, c, w, 0); err != nil {
+		return err
+	}
+	if err := c.awaitRewrite(ctx); err != nil {
+		return err
+	}
+	return measure.Pause(ctx, time.Duration(w.rng.Int64N(int64(2*time.Second))))
 }

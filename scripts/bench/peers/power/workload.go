@@ -13,6 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/scripts/chaos/aggregates"
 	"github.com/flotilla-log/flotilla/scripts/chaos/copying"
 	"github.com/flotilla-log/flotilla/scripts/chaos/history"
+	"github.com/flotilla-log/flotilla/scripts/chaos/unsettled"
 	"github.com/flotilla-log/flotilla/scripts/chaos/working"
 	"github.com/flotilla-log/flotilla/scripts/measure"
 )
@@ -25,7 +26,7 @@ var errCalm = errors.New("the cuts are over")
 type workload struct {
 	ctx     context.Context // ends with stop
 	cancel  context.CancelFunc
-	writers sync.WaitGroup // the goroutines of the streams and the table
+	writers sync.WaitGroup // the goroutines of the streams, the table and the unsettled messages
 	wg      sync.WaitGroup // those of the transactions and the queue
 	calm    atomic.Bool    // the cuts are over, and no new work begins
 	rng     *rand.Rand     // for the main goroutine
@@ -41,6 +42,7 @@ type workload struct {
 	transactions *copying.Work
 	queue        *working.Work
 	table        *aggregates.Work
+	unsettled    *unsettled.Work
 }
 
 func newWorkload(ctx context.Context, addrs []string, rng *rand.Rand) (w *workload, err error) {
@@ -60,7 +62,7 @@ func (w *workload) newClient() (*client.Client, error) {
 
 func (w *workload) fork() *rand.Rand { return rand.New(rand.NewPCG(w.rng.Uint64(), 0)) }
 
-// startAll starts small and large batches, transactions, a queue and a compacted topic. Segments are small, so that
+// startAll starts small and large batches, transactions, two queues and a compacted topic. Segments are small, so that
 // cuts also come while they roll.
 func (w *workload) startAll(partitions int32) error {
 	settings := map[string]string{"segment.bytes": "65536"}
@@ -75,7 +77,7 @@ func (w *workload) startAll(partitions int32) error {
 	if err := w.queue.Start(w.ctx, &w.wg); err != nil {
 		return err
 	}
-	if err := w.startTable(); err != nil {
+	if err := errors.Join(w.startTable(), w.startUnsettled()); err != nil {
 		return err
 	}
 	settings = map[string]string{"segment.bytes": "4194304"}
