@@ -18,7 +18,7 @@ const (
 
 // dialAMQP connects to one of the brokers, until the context ends. wrap, unless it is nil, replaces the socket.
 func (t *trial) dialAMQP(ctx context.Context, i int, wrap func(net.Conn) net.Conn) (*amqp.Connection, error) {
-	addrs := t.cluster.ListenerAddrs("amqp")
+	addrs := t.addrs("amqp")
 	socket, err := new(net.Dialer).DialContext(ctx, "tcp", addrs[i%len(addrs)])
 	if err != nil {
 		return nil, err

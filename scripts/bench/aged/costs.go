@@ -16,7 +16,7 @@ const mib = 1 << 20
 
 // procValue reads the number after a key in one of a broker's files under /proc.
 func (t *trial) procValue(broker int, file, key string) (value float64, _ error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", t.cluster.Pid(broker), file))
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", t.pids()[broker], file))
 	if err != nil {
 		return 0, err
 	}
@@ -31,9 +31,13 @@ func (t *trial) notePeak(broker int, when string) error {
 	if err != nil {
 		return err
 	}
+	if t.real.pid != 0 {
+		t.note("Peak memory "+when+", MiB", kib/1024)
+		return nil
+	}
 	t.noteAtMost("Peak memory "+when+", MiB", kib/1024, float64(t.limitMiB))
 	const resetPeak = "5"
-	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", t.cluster.Pid(broker)), []byte(resetPeak), 0)
+	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", t.pids()[broker]), []byte(resetPeak), 0)
 }
 
 // profile requests a profile of the first broker, and keeps it if -profiles is set.

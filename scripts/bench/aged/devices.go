@@ -34,44 +34,27 @@ func (t *trial) devices(ctx context.Context) error {
 	if err := each(sleeping, 64, func(i int) error { return t.fallAsleep(ctx, i) }); err != nil {
 		return err
 	}
-	if err := t.timed("Publish", func() error { return t.publishReports(ctx, reports, waking) }); err != nil {
-		return err
-	}
-	before, err := t.readByBrokers()
+	published, err := t.costOf(func() error { return t.publishReports(ctx, reports, waking) })
 	if err != nil {
 		return err
 	}
+	t.noteMessages(published, reports)
 	waits := make([]time.Duration, waking)
-	err = each(waking, waking, func(i int) (err error) {
+	wake := func(i int) (err error) {
 		if err := measure.Pause(ctx, time.Duration(i)*wakeInterval); err != nil {
 			return err
 		}
 		waits[i], err = t.wakeUp(ctx, i)
 		return err
-	})
-	if err != nil {
-		return err
 	}
-	after, err := t.readByBrokers()
+	woken, err := t.costOf(func() error { return each(waking, waking, wake) })
 	if err != nil {
 		return err
 	}
 	slices.Sort(waits)
 	t.noteAim("First message at p99, ms", waits[waking*99/100].Seconds()*1000, 200)
-	t.note("Read for each device that wakes, KiB", (after-before)/1024/float64(waking))
+	t.note("Read for each device that wakes, KiB", woken.read/1024/float64(waking))
 	return t.notePeak(0, "under load")
-}
-
-// readByBrokers returns the bytes that all brokers have read from files and sockets.
-func (t *trial) readByBrokers() (sum float64, _ error) {
-	for i := range t.cluster.Addrs() {
-		read, err := t.procValue(i, "io", "rchar")
-		if err != nil {
-			return 0, err
-		}
-		sum += read
-	}
-	return sum, nil
 }
 
 // fallAsleep subscribes to a device's commands, with one of three kinds of filter.
@@ -82,6 +65,10 @@ func (t *trial) fallAsleep(ctx context.Context, i int) error {
 	}
 	defer d.close()
 	filter := fmt.Sprintf([]string{"fleet/%s/command", "fleet/%s/command/#", "+/%s/command"}[i%3], deviceName(i))
+	return d.subscribe(filter)
+}
+
+func (d *device) subscribe(filter string) error {
 	return d.call(&packets.Subscribe{PacketID: 1, Properties: &packets.Properties{},
 		Subscriptions: []packets.SubOptions{{Topic: filter, QoS: 1}}}, packets.SUBACK)
 }
@@ -135,7 +122,7 @@ type device struct {
 }
 
 func (t *trial) connectDevice(ctx context.Context, i int) (*device, error) {
-	addrs := t.cluster.ListenerAddrs("mqtt")
+	addrs := t.addrs("mqtt")
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addrs[i/3%len(addrs)])
 	if err != nil {
 		return nil, err
@@ -163,10 +150,13 @@ func (d *device) call(request packets.Packet, reply byte) error {
 	return err
 }
 
-// receive sends what was written, and returns the next packet, unless it has another type or is a refusal.
+// receive sends what was written before it waits. It returns the next packet, unless that has another type or is a
+// refusal.
 func (d *device) receive(kind byte) (*packets.ControlPacket, error) {
-	if err := d.Flush(); err != nil {
-		return nil, err
+	if d.Reader.Buffered() == 0 {
+		if err := d.Flush(); err != nil {
+			return nil, err
+		}
 	}
 	got, err := packets.ReadPacket(d)
 	if err != nil {

@@ -21,6 +21,7 @@ import (
 
 type options struct {
 	binary, rows, sizes, profiles string
+	real                          realServer
 	replicas, limitMiB            int
 	timeout                       time.Duration
 }
@@ -49,6 +50,11 @@ var scenarios = []scenario{
 	{brokers: 1, rows: []row{{"churn", (*trial).churn}}},
 	{brokers: 1, rows: []row{{"large", (*trial).large}}},
 	{brokers: 3, rows: []row{{"devices", (*trial).devices}}, listeners: []string{"mqtt"}},
+	{brokers: 3, rows: []row{{"subscribers", (*trial).slowSubscriber}}, listeners: []string{"mqtt"}},
+	{brokers: 1, rows: []row{{"selector", (*trial).selector}}, listeners: []string{"stomp"}},
+	{brokers: 1, rows: []row{{"filter", (*trial).filter}}},
+	{brokers: 1, rows: []row{{"jms", (*trial).unsettledJMS}}, listeners: []string{"stomp"}},
+	{brokers: 1, rows: []row{{"pulsar", (*trial).unsettledPulsar}}, listeners: []string{"pulsar"}},
 	{brokers: 1, rows: []row{{"unsettled", (*trial).unsettled}}, listeners: []string{"amqp"}},
 	{brokers: 3, rows: []row{{"workers", (*trial).workers}}, listeners: []string{"amqp"}},
 	{brokers: 1, rows: []row{{"delays", (*trial).delays}}, listeners: []string{"amqp"}},
@@ -73,6 +79,8 @@ func main() {
 	flag.IntVar(&o.replicas, "replicas", 2000, "replicas of the old broker at every size; at least 100")
 	flag.IntVar(&o.limitMiB, "limit-mib", 2048, "memory limit of each broker")
 	flag.DurationVar(&o.timeout, "timeout", 30*time.Minute, "time limit for the rows of one cluster")
+	flag.Func("real", "`ADDRESS,PID,DIRECTORY` of a running RabbitMQ or Mosquitto, to measure it instead of Flotilla",
+		o.real.parse)
 	flag.Parse()
 	procs.Main("aged", func(ctx context.Context) error { return procs.GuardDisk(ctx, procs.DiskReserve, o.run) })
 }
@@ -86,6 +94,9 @@ func (o options) validate() (sizes []float64, _ error) {
 		if !slices.Contains(rowNames(), name) {
 			return nil, fmt.Errorf("-rows: %q is not one of %v", name, rowNames())
 		}
+	}
+	if o.real.pid != 0 && (!slices.Contains(realRows, o.rows) || strings.Contains(o.sizes, ",")) {
+		return nil, fmt.Errorf("-real needs an empty server, one size, and one row of %v", realRows)
 	}
 	for text := range strings.SplitSeq(o.sizes, ",") {
 		size, err := strconv.ParseFloat(text, 64)

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/flotilla-log/flotilla/scripts/measure"
 )
@@ -34,29 +33,41 @@ const (
 	durableQueues, queueRounds    = 5000, 10
 )
 
+func staysUnsettled(message int) bool { return message%(passingMessages/oldMessages) == 0 }
+
 // unsettled lets messages pass through a queue whose consumer never acknowledges some of them.
 func (t *trial) unsettled(ctx context.Context) error {
 	const queue = "unsettled"
 	passing := series{key: queue, count: t.scaled(passingMessages), size: passingBytes}
 	passing.headers = func(i int) amqp.Table {
-		if i%(passingMessages/oldMessages) == 0 {
+		if staysUnsettled(i) {
 			return amqp.Table{keptHeader: true}
 		}
 		return nil
 	}
-	t.note("Passed through, MiB", float64(passing.count*passing.size>>20))
 	publisher, err := t.channelTo(ctx, 0, queue)
 	if err != nil {
 		return err
 	}
-	_, err = t.admin.AlterTopic(ctx, queue, map[string]string{
-		"retention.bytes": fmt.Sprint(retentionMiB << 20), "segment.bytes": fmt.Sprint(segmentMiB << 20)}, nil)
+	return t.notePassing(ctx, queue, func() error { return t.pass(ctx, publisher, passing, queue, 0) })
+}
+
+// notePassing gives a topic a short retention, and records what it costs that messages pass behind old ones.
+func (t *trial) notePassing(ctx context.Context, topic string, pass func() error) error {
+	count := t.scaled(passingMessages)
+	t.note("Passed through, MiB", float64(count*passingBytes>>20))
+	if t.real.pid == 0 {
+		_, err := t.admin.AlterTopic(ctx, topic, map[string]string{
+			"retention.bytes": fmt.Sprint(retentionMiB << 20), "segment.bytes": fmt.Sprint(segmentMiB << 20)}, nil)
+		if err != nil {
+			return err
+		}
+	}
+	passed, err := t.costOf(pass)
 	if err != nil {
 		return err
 	}
-	if err := t.timed("Pass", func() error { return t.pass(ctx, publisher, passing, queue, 0) }); err != nil {
-		return err
-	}
+	t.noteMessages(passed, count)
 	old := t.scaled(oldMessages) * passingBytes >> 20
 	aim := float64(old + retentionMiB + 2*segmentMiB)
 	used, err := t.awaitDiskMiB(ctx, aim)
@@ -102,7 +113,7 @@ func (t *trial) awaitDiskMiB(ctx context.Context, aim float64) (float64, error) 
 			}
 			return err
 		}
-		err := filepath.WalkDir(filepath.Join(t.cluster.Dir(0), "partitions"), add)
+		err := filepath.WalkDir(t.messagesDir(), add)
 		used := float64(bytes) / (1 << 20)
 		if err != nil || used <= aim || time.Since(began) > removalWait {
 			return used, err
@@ -219,23 +230,16 @@ func (t *trial) delays(ctx context.Context) error {
 	if err := s.publish(ctx, ch); err != nil {
 		return err
 	}
-	before, err := t.readByBrokers()
-	if err != nil {
-		return err
-	}
 	deliveries, err := consume(ch, name, confirmMessages)
 	if err != nil {
 		return err
 	}
-	if err := receive(deliveries, s.count); err != nil {
-		return err
-	}
-	after, err := t.readByBrokers()
+	due, err := t.costOf(func() error { return receive(deliveries, s.count) })
 	if err != nil {
 		return err
 	}
 	t.note("Delayed messages", float64(s.count))
-	t.noteAim("Bytes read for each of their bytes", (after-before)/float64(s.count*s.size), 3)
+	t.noteAim("Bytes read for each of their bytes", due.read/float64(s.count*s.size), 3)
 	return t.notePeak(0, "under load")
 }
 
@@ -255,42 +259,23 @@ func (t *trial) manyQueues(ctx context.Context) error {
 		}
 		return err
 	}
-	if err := t.timed("Declare and consume", func() error { return each(connections, connections, declare) }); err != nil {
+	declareAll := func() error { return each(connections, connections, declare) }
+	if err := t.timed("Declare and consume", declareAll); err != nil {
 		return err
 	}
-	before, err := t.cpuOfBrokers()
-	if err != nil {
-		return err
-	}
-	var senders errgroup.Group
-	for c, ch := range channels {
-		senders.Go(func() (err error) {
-			for n := c; n < queueRounds*queues && err == nil; n += connections {
-				if err = (series{key: name(n % queues), count: 1, size: fastBytes}).publish(ctx, ch); err == nil {
-					err = receive(deliveries[n%queues], 1)
-				}
+	exchange := func(c int) (err error) {
+		for n := c; n < queueRounds*queues && err == nil; n += connections {
+			err = series{key: name(n % queues), count: 1, size: fastBytes}.publish(ctx, channels[c])
+			if err == nil {
+				err = receive(deliveries[n%queues], 1)
 			}
-			return err
-		})
-	}
-	if err := senders.Wait(); err != nil {
+		}
 		return err
 	}
-	after, err := t.cpuOfBrokers()
+	exchanged, err := t.costOf(func() error { return each(connections, connections, exchange) })
 	if err != nil {
 		return err
 	}
-	t.note("CPU for each message, ms", (after-before).Seconds()*1000/float64(queueRounds*queues))
+	t.noteMessages(exchanged, queueRounds*queues)
 	return t.notePeak(0, "under load")
-}
-
-func (t *trial) cpuOfBrokers() (sum time.Duration, _ error) {
-	for i := range t.cluster.Addrs() {
-		usage, err := t.cluster.Usage(i)
-		if err != nil {
-			return 0, err
-		}
-		sum += usage.CPU
-	}
-	return sum, nil
 }

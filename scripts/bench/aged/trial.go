@@ -21,6 +21,7 @@ type trial struct {
 	row     string
 	report  *report
 	cluster *procs.Cluster
+	client  *client.Client
 	admin   *client.Admin
 	// sealedEnd is the offset up to which every partition of oldTopic can be read; 0 on other clusters.
 	sealedEnd int64
@@ -29,6 +30,9 @@ type trial struct {
 func (t *trial) play(ctx context.Context, s scenario) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, t.timeout)
 	defer cancel()
+	if t.real.pid != 0 {
+		return s.rows[0].run(t, ctx)
+	}
 	flags := append([]string{"--memory-limit", fmt.Sprintf("%dMiB", t.limitMiB)}, s.flags...)
 	config := procs.Config{Binary: t.binary, Brokers: s.brokers, Extra: flags, Kafka: true, Metrics: true,
 		Listeners: s.listeners}
@@ -37,7 +41,7 @@ func (t *trial) play(ctx context.Context, s scenario) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, cl.Close(), cluster.Close()) }()
-	t.cluster, t.admin = cluster, cl.Admin()
+	t.cluster, t.client, t.admin = cluster, cl, cl.Admin()
 	if s.prepare != nil {
 		if err := s.prepare(t, ctx); err != nil {
 			return err
