@@ -224,9 +224,18 @@ func (p *parser) parse(body []byte, r *Record) (delta int64, ok bool) {
 		if value, b, ok = cutBytes(b); !ok {
 			return 0, false
 		}
-		r.Headers = append(r.Headers, HeaderField{Key: string(key), Value: value})
+		r.Headers = append(r.Headers, HeaderField{Key: nextHeaderKey(r.Headers, key), Value: value})
 	}
 	return delta, len(b) == 0
+}
+
+// nextHeaderKey returns the key of the header that is about to be appended. Where the slice is reused for the records
+// of a batch, it mostly has that string already.
+func nextHeaderKey(headers []HeaderField, key []byte) string {
+	if spare := headers[len(headers):cap(headers)]; len(spare) > 0 && spare[0].Key == string(key) {
+		return spare[0].Key
+	}
+	return string(key)
 }
 
 // checkRecord is parse that keeps nothing. It also refuses numbers that are padded beyond maxIntBytes.
