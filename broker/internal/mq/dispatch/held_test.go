@@ -23,23 +23,37 @@ func (h *hoarder) Deliver(from mq.Consumer, deliveries []mq.Delivery) {
 }
 
 func TestMemoryBoundsAConsumerWithoutAPrefetchLimit(t *testing.T) {
-	const messages = 110_000
+	const messages, alone, beside = 110_000, 420 << 20 / 4096, 65_535
 	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
 		cfg.Memory.LimitBytes = 420 << 20
 		cfg.Seams.Messaging = func(b *broker.Broker, ops mq.Operations) { operations.Store(b, ops) }
 	}})
-	const want = 420 << 20 / 4096
-	a, q, greedy := connect(t, c, 1), named("q"), new(hoarder)
-	a.declare(mq.QueueDefinition{Name: q, Durable: true})
-	a.publish(q, 1, messages)
-	_, err := a.b.Consume(t.Context(),
-		mq.Consume{Queue: q, ConsumerInfo: mq.ConsumerInfo{Owner: a.Owner()}, Receiver: greedy})
+	a := connect(t, c, 1)
+	hoard := func(q mq.Name) *hoarder {
+		h := new(hoarder)
+		a.declare(mq.QueueDefinition{Name: q, Durable: true})
+		a.publish(q, 1, messages)
+		_, err := a.b.Consume(t.Context(),
+			mq.Consume{Queue: q, ConsumerInfo: mq.ConsumerInfo{Owner: a.Owner()}, Receiver: h})
+		must(t, err)
+		return h
+	}
+	holds := func(h *hoarder, want int64) {
+		c.Eventually("the consumer holds its share", func() error {
+			if held := h.held.Load(); held != want {
+				return fmt.Errorf("it holds %d messages, want %d", held, want)
+			}
+			return nil
+		})
+	}
+	holds(hoard(named("first")), alone)
+	a.consume(named("first"), mq.ConsumerInfo{Prefetch: 1}).expect(1, alone+1)
+
+	second := hoard(named("second"))
+	holds(second, beside)
+	a.consume(named("second"), mq.ConsumerInfo{Prefetch: 1}).expect(1, beside+1)
+
+	_, err := a.b.DeleteQueue(t.Context(), mq.DeleteQueue{Name: named("first")})
 	must(t, err)
-	c.Eventually("the consumer holds its share", func() error {
-		if held := greedy.held.Load(); held != want {
-			return fmt.Errorf("it holds %d messages, want %d", held, want)
-		}
-		return nil
-	})
-	a.consume(q, mq.ConsumerInfo{Prefetch: 1}).expect(1, want+1)
+	holds(second, alone)
 }

@@ -192,6 +192,9 @@ func (h *home) close(refusal *mq.Error) {
 	h.stopTimer()
 	for l, a := range h.attachments {
 		l.turnAway(&frame{queue: h.queue.ID, attachment: a.number}, refusal)
+		for _, m := range a.members {
+			h.borrow(m)
+		}
 	}
 	for i := range h.early {
 		h.early[i].from.turnAway(&h.early[i].frame, refusal)
@@ -236,6 +239,8 @@ func (h *home) sweep(alive func(mq.Owner) bool, inUse map[*link]bool) {
 			for _, m := range a.members {
 				if !alive(m.info.Owner) && !h.keeps(m) {
 					h.evict(m)
+				} else if len(m.held) >= prefetchMax {
+					h.refresh(m)
 				}
 			}
 			inUse[l] = true

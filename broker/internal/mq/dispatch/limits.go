@@ -3,13 +3,11 @@ package dispatch
 import (
 	"time"
 
-	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/module/presence"
-	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
 const (
-	// prefetchMax limits a prefetch count. See Dispatcher.heldMax for a consumer without one.
+	// prefetchMax limits a prefetch count. See held.go for a consumer without one.
 	prefetchMax = 65535
 	// unstoredMax is the number of settlements that may wait for the store before a queue stops delivering.
 	unstoredMax = 65536
@@ -49,14 +47,6 @@ const (
 	// releaseWait is how long a closing connection waits for its queues.
 	releaseWait = time.Second
 )
-
-// heldMax limits the unsettled messages of a consumer without a prefetch count.
-func (d *Dispatcher) heldMax() int {
-	if d.route.Metadata.Level() < feature.HeldMessages {
-		return prefetchMax
-	}
-	return memlimit.HeldMessages(d.cfg.MemoryLimit)
-}
 
 // limits are sizes in bytes, for the whole broker.
 type limits struct{ volatile, unwritten, reading int64 }
