@@ -248,15 +248,20 @@ func (r *Replica) keepNeeded(batch []byte, h record.Header, needs *Needs) ([]byt
 		return batch, nil
 	case needed == 0:
 		return record.BuildEmpty(h.BaseOffset, h.Next(), h.LeaderEpoch), nil
-	case needs.whole, needed == int64(h.Next()-h.BaseOffset):
+	case needed == int64(h.Next()-h.BaseOffset):
 		return batch, nil
 	}
-	out, _, err := record.Filter(batch, r.cfg.Limits.StateBytes,
-		func(rec *record.Record) bool { return needs.count(rec.Offset, rec.Offset+1) > 0 })
-	if err != nil || len(out) < len(batch) {
-		return out, err
+	whole := false
+	out, _, err := record.Filter(batch, r.cfg.Limits.StateBytes, func(rec *record.Record) bool {
+		if _, found := rec.Header(needs.wholeWith); found && needs.wholeWith != "" {
+			whole = true
+		}
+		return needs.count(rec.Offset, rec.Offset+1) > 0
+	})
+	if err == nil && (whole || len(out) >= len(batch)) { // the producer may have compressed it better
+		return batch, nil
 	}
-	return batch, nil // the producer has compressed it better
+	return out, err
 }
 
 // CondensedEnd follows the last offset of the condensed segments, which may lack records. It is 0 if there are none.

@@ -303,6 +303,27 @@ func TestExpiryKeepsAbortedRecordsHidden(t *testing.T) {
 }
 
 // A queue that is settled in order is left to the trim.
+func TestExpiryCutsOnlyDivisibleBatches(t *testing.T) {
+	r := &Replica{cfg: Config{Limits: Limits{StateBytes: 1 << 20}}}
+	for header, want := range map[string]int{"indivisible": 3, "other": 1} {
+		b := record.NewBuilder(record.BuilderOptions{})
+		appended := errors.Join(b.Append(record.Record{Headers: []record.HeaderField{{Key: header}}}),
+			b.Append(record.Record{Value: []byte("needed")}), b.Append(record.Record{Value: []byte("last")}))
+		batch, built := b.Build()
+		h, parsed := record.ParseHeader(batch)
+		if err := errors.Join(appended, built, parsed); err != nil {
+			t.Fatal(err)
+		}
+		needs := NewNeeds(100, 1<<20)
+		needs.Keep(1, 2)
+		needs.KeepWholeBatchesWith("indivisible")
+		kept, err := r.keepNeeded(batch, h, needs)
+		if err != nil || int(record.CountOf(kept)) != want {
+			t.Errorf("with the header %q, %d records stay, want %d: %v", header, record.CountOf(kept), want, err)
+		}
+	}
+}
+
 func TestExpiryPlansNothingForABacklog(t *testing.T) {
 	var segments []raftlog.SegmentInfo
 	for i := range 10 {

@@ -32,7 +32,8 @@ type Needs struct {
 	ranges    []offsetRange // they ascend and do not touch after normalize
 	rangesMax int
 	added     int // the ranges that were added below the tail
-	whole     bool
+	// wholeWith is the name of a header that makes its batch indivisible, or empty.
+	wholeWith string
 }
 
 type offsetRange struct{ from, to record.Offset }
@@ -49,8 +50,8 @@ func (n *Needs) Tail() record.Offset { return n.tail }
 // KeepFrom adds all offsets from one on.
 func (n *Needs) KeepFrom(from record.Offset) { n.tail = min(n.tail, from) }
 
-// KeepWholeBatches makes a batch stay as it is if any of its records is needed.
-func (n *Needs) KeepWholeBatches() { n.whole = true }
+// KeepWholeBatchesWith makes a batch stay as it is if any of its records is needed, and any has a header.
+func (n *Needs) KeepWholeBatchesWith(header string) { n.wholeWith = header }
 
 // Keep adds the offsets from one up to another. The largest offset stands for no end.
 func (n *Needs) Keep(from, to record.Offset) {

@@ -27,6 +27,9 @@ const (
 // MQTTExtraTopics is the header with the further topic names by which MQTT subscriptions match a record.
 const MQTTExtraTopics = "mqtt-extra-topics"
 
+// PulsarBatch is the header of the first record of a Pulsar batch.
+const PulsarBatch = "pulsar:batch"
+
 // reservation describes the headers with a name or a prefix.
 type reservation struct {
 	name   string

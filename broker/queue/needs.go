@@ -3,6 +3,7 @@ package queue
 import (
 	"slices"
 
+	"github.com/flotilla-log/flotilla/broker/properties"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -93,13 +94,14 @@ type heldLister interface {
 	EachHeld(keep func(from, to record.Offset))
 }
 
-// ListHeld implements partition.SparseHolder. Batches stay whole, because Pulsar's message IDs refer to places in them.
+// ListHeld implements partition.SparseHolder. Pulsar's batches stay whole even if the companion holds nothing: the
+// first record has the schema and the producer of all, and message IDs refer to it.
 func (j *joined) ListHeld(needs *partition.Needs) {
+	needs.KeepWholeBatchesWith(properties.PulsarBatch)
 	first, holds := j.companion.Held()
 	if !holds {
 		return
 	}
-	needs.KeepWholeBatches()
 	if c, ok := j.companion.(heldLister); ok {
 		c.EachHeld(needs.Keep)
 	} else {

@@ -4,6 +4,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/flotilla-log/flotilla/broker/properties"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -14,7 +15,7 @@ const (
 	// HeaderPrefix begins the names of all headers that are not properties.
 	HeaderPrefix = "pulsar:"
 	// BatchHeader holds the number of records in a batch, in decimal.
-	BatchHeader = HeaderPrefix + "batch"
+	BatchHeader = properties.PulsarBatch
 	// OpaqueHeader holds the number of messages in an encrypted batch, in decimal. That batch is one record.
 	OpaqueHeader = HeaderPrefix + "opaque"
 	// ChunkHeader holds "INDEX/COUNT/UUID" for a chunk of a large message.

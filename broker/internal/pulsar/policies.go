@@ -3,6 +3,8 @@ package pulsar
 import (
 	"errors"
 	"time"
+
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar/cursor"
 )
 
 // Policies are what a partition's leader enforces. A zero field is off.
@@ -55,7 +57,7 @@ const (
 )
 
 // CompactionSubscription is the durable subscription that has acknowledged what compaction has removed.
-const CompactionSubscription = "__compaction"
+const CompactionSubscription = cursor.Compaction
 
 // CompactionStatus describes the last compaction that the current leader has started.
 type CompactionStatus struct {

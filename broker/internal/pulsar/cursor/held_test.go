@@ -22,3 +22,16 @@ func TestEachHeld(t *testing.T) {
 		t.Errorf("it holds %v, want %v", got, want)
 	}
 }
+
+func TestCompactionHoldsAllFromItsOldestMessageOn(t *testing.T) {
+	m := NewMachine()
+	c := Cursor{Acked: Set{{0, 5}, {6, 100}}}
+	if err := m.Apply(Encode(c.Events(Compaction)...), time.Now(), 1); err != nil {
+		t.Fatal(err)
+	}
+	var got []Range
+	m.EachHeld(func(from, to record.Offset) { got = append(got, Range{from, to}) })
+	if want := []Range{{5, math.MaxInt64}}; !slices.Equal(got, want) {
+		t.Errorf("it holds %v, want %v", got, want)
+	}
+}
