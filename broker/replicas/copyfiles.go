@@ -16,6 +16,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/partition/transport"
+	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
 
@@ -23,9 +24,9 @@ import (
 // replica opens them as if it had been away since the newest of them was sealed, and gets the rest by replication. If
 // anything fails, it gets more by replication, at worst everything.
 //
-// A log that was compacted may have gaps, which replication cannot bring. So there a copy that fails begins anew, and
-// the leader does not compact the partition while it is copied. A replica that still meets a gap counts as damaged, and
-// another one takes its place.
+// Compaction and the removal of settled records leave gaps, which replication cannot bring. So there a copy that fails
+// begins anew, and the leader does not rewrite the partition while it is copied. A replica that still meets a gap
+// counts as corrupt, and another one takes its place.
 
 const (
 	// pieceBytes are read of a segment at a time. Other calls between the two brokers wait for a piece to pass.
@@ -38,7 +39,7 @@ const (
 
 var (
 	// errCopyAgain keeps a new replica closed, until the next try.
-	errCopyAgain = errors.New("the segment files of a compacted topic must be copied from the leader")
+	errCopyAgain = errors.New("the segment files of a log that may have gaps must be copied from the leader")
 	// errBeingCopied ends a pass of compaction, which would replace the files.
 	errBeingCopied = errors.New("a new replica is copying segment files")
 	errNoSource    = errors.New("no other broker is known to lead the partition")
@@ -154,6 +155,9 @@ func (h *Replica) copyFiles() error {
 	files, err := h.listFiles(p.Leader)
 	compacts := topic.Kind != metadata.KindCoordinator && h.settingsOf(topic).Compaction.Enabled
 	mayHaveGaps := h.m.mayCondense() && (compacts || files.Compaction.Clean > 0) || files.Condensed
+	if err != nil && h.m.cfg.Metadata.Level() >= feature.SettledGaps { // only the leader knows whether a queue has any
+		mayHaveGaps = mayHaveGaps || topic.Kind != metadata.KindCoordinator && h.settingsOf(topic).KeepUnsettled
+	}
 	if !mayHaveGaps {
 		return h.copySome(p.Leader, files, err, path)
 	}
