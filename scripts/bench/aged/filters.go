@@ -1,7 +1,7 @@
 package main
 
-// A subscription with a selector or a filter has two messages, with many for others between them. It resumes after a
-// restart of the broker.
+// Two subscriptions with a selector or a filter have two messages, with many for others between them. One resumes at
+// once, and the other after a restart of the broker.
 
 import (
 	"context"
@@ -10,18 +10,23 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/scripts/measure"
 )
 
 const (
 	unwantedMessages = 1_000_000
 	wantedMessages   = 2
+	// absence is how long the subscribers stay away after the last message.
+	absence = 3 * time.Second
+	// The names of the two subscriptions.
+	early, late = "early", "late"
 )
 
 func (t *trial) selector(ctx context.Context) error {
 	const subscribe = "SUBSCRIBE\nid:s\ndestination:/topic/fleet\nactivemq.subscriptionName:s\n" +
 		"selector:device = '%s'\n\n"
-	for _, device := range []string{"wanted", "other"} {
-		c, err := t.dialSTOMP(ctx, device)
+	for name, device := range map[string]string{early: "wanted", late: "wanted", "other": "other"} {
+		c, err := t.dialSTOMP(ctx, name)
 		if err != nil {
 			return err
 		}
@@ -40,8 +45,8 @@ func (t *trial) selector(ctx context.Context) error {
 		const frame = "SEND\ndestination:/topic/fleet\npersistent:true\ndevice:%s\n\n%*s"
 		return publisher.Request(slices.Repeat([]string{fmt.Sprintf(frame, device, reportBytes, "")}, count)...)
 	}
-	return t.noteResume(ctx, send, func() error {
-		c, err := t.dialSTOMP(ctx, "wanted")
+	return t.noteResume(ctx, send, func(name string) error {
+		c, err := t.dialSTOMP(ctx, name)
 		if err == nil {
 			err = c.Request(fmt.Sprintf(subscribe, "wanted"))
 		}
@@ -58,9 +63,11 @@ func (t *trial) filter(ctx context.Context) error {
 	if err := t.create(ctx, topic, 1, map[string]string{"queue": "true"}); err != nil {
 		return err
 	}
-	s := t.client.Subscription(topic, "wanted")
-	if _, err := s.Subscribe(ctx, map[string]string{"queue.filter": `attributes.device = "wanted"`}); err != nil {
-		return err
+	settings := map[string]string{"queue.filter": `attributes.device = "wanted"`}
+	for _, name := range []string{early, late} {
+		if _, err := t.client.Subscription(topic, name).Subscribe(ctx, settings); err != nil {
+			return err
+		}
 	}
 	send := func(device string, count int) error {
 		records := make([]*client.Record, count)
@@ -70,9 +77,9 @@ func (t *trial) filter(ctx context.Context) error {
 		}
 		return t.client.Queue(topic).Send(ctx, records...)
 	}
-	return t.noteResume(ctx, send, func() error {
+	return t.noteResume(ctx, send, func(name string) error {
 		for received := 0; received < wantedMessages; {
-			messages, err := s.Receive(ctx, wantedMessages, time.Minute)
+			messages, err := t.client.Subscription(topic, name).Receive(ctx, wantedMessages, time.Minute)
 			if err != nil {
 				return err
 			}
@@ -82,7 +89,9 @@ func (t *trial) filter(ctx context.Context) error {
 	})
 }
 
-func (t *trial) noteResume(ctx context.Context, send func(device string, count int) error, resume func() error) error {
+func (t *trial) noteResume(
+	ctx context.Context, send func(device string, count int) error, resume func(subscription string) error,
+) error {
 	unwanted := t.scaled(unwantedMessages)
 	t.note("Messages for others", float64(unwanted))
 	err := send("wanted", 1)
@@ -95,13 +104,22 @@ func (t *trial) noteResume(ctx context.Context, send func(device string, count i
 	if err := send("wanted", 1); err != nil {
 		return err
 	}
+	if err := measure.Pause(ctx, absence); err != nil {
+		return err
+	}
+	resumed, err := t.costOf(func() error { return resume(early) })
+	if err != nil {
+		return err
+	}
+	t.note("Both messages, ms", resumed.took.Seconds()*1000)
+	t.note("Read for them, MiB", resumed.read/mib)
 	if err := t.cluster.Stop(0, time.Minute); err != nil {
 		return err
 	}
 	if err := t.start(ctx); err != nil {
 		return err
 	}
-	resumed, err := t.costOf(resume)
+	resumed, err = t.costOf(func() error { return resume(late) })
 	if err != nil {
 		return err
 	}
