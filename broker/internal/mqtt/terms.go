@@ -1,7 +1,6 @@
 package mqtt
 
 import (
-	"bytes"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
@@ -28,21 +27,21 @@ const indexedLevels = 16
 // These terms mark the records that can match under another name than their key. No topic name has a #.
 var (
 	// foreignTerm: no MQTT client has published the record, so it may get the name of its Flotilla topic.
-	foreignTerm = numbered("#foreign", 0)
+	foreignTerm = xxhash.Sum64String("#foreign")
 	// extraTerm: the record lists extra topics.
-	extraTerm = numbered("#extra", 0)
+	extraTerm = xxhash.Sum64String("#extra")
 )
 
 // spread is an odd number that makes a small one change all bits of a term.
 const spread = 0x9E3779B97F4A7C15
 
-func numbered(text string, n int) uint64 { return xxhash.Sum64String(text) + uint64(n)*spread }
-
 func prefixTerm(prefix []byte) uint64 { return xxhash.Sum64(prefix) }
 func levelTerm(level []byte, position int) uint64 {
 	return xxhash.Sum64(level) + uint64(position)*spread
 }
-func depthTerm(levels int) uint64 { return numbered("+", levels) }
+func depthTerm(levels int) uint64 { return noLevels + uint64(levels)*spread }
+
+var noLevels = xxhash.Sum64String("+")
 
 // Terms implements partition.Terms for the Flotilla topic with a name, which has no tenant prefix.
 type Terms struct{ Topic string }
@@ -80,16 +79,17 @@ func appendNameTerms(terms []uint64, name []byte) []uint64 {
 		return terms
 	}
 	levels, begin := 0, 0
-	for level := range bytes.SplitSeq(name, []byte{'/'}) {
-		if levels == indexedLevels {
-			levels = bytes.Count(name, []byte{'/'}) + 1
-			break
+	for end := range len(name) + 1 {
+		if end < len(name) && name[end] != '/' {
+			continue
 		}
-		terms = append(terms, prefixTerm(name[:begin+len(level)]))
-		if levels > 0 {
-			terms = append(terms, levelTerm(level, levels))
+		if levels < indexedLevels {
+			terms = append(terms, prefixTerm(name[:end]))
 		}
-		levels, begin = levels+1, begin+len(level)+1
+		if levels > 0 && levels < indexedLevels {
+			terms = append(terms, levelTerm(name[begin:end], levels))
+		}
+		levels, begin = levels+1, end+1
 	}
 	return append(terms, depthTerm(levels))
 }
