@@ -30,7 +30,7 @@ const (
 	fastMessages, fastBytes       = 100_000, 1000
 	heldPrefetch, heldBytes       = 10, 100_000
 	delayedMessages, delayedBytes = 1_000_000, 300
-	durableQueues, queueRounds    = 5000, 10
+	durableQueues, queueRounds    = 5000, 2
 )
 
 func staysUnsettled(message int) bool { return message%(passingMessages/oldMessages) == 0 }
