@@ -94,6 +94,13 @@ func (r *Replica) MayExpire() bool {
 	})
 }
 
+// ExpiryBacklog is the size of the segments that a pass may have to read. It only looks at memory.
+func (r *Replica) ExpiryBacklog() int64 {
+	s := r.settings.Load()
+	bytes, _ := sizeBetween(r.log.Segments(), r.firstNeeded(s), r.released(s), record.Gaps{})
+	return bytes
+}
+
 // released is the offset before which expiry may remove settled records. It is 0 in a log without expiry.
 func (r *Replica) released(s *Settings) record.Offset {
 	_, sparse := r.cfg.Machine.(SparseKeeper)
@@ -123,13 +130,17 @@ func (e *Expiry) pass(ctx context.Context, c *compactor) error {
 	r := e.Replica
 	// This plan only spares the other brokers the questions when nothing is due.
 	s := r.settings.Load()
-	p, err := e.plan(s, r.released(s), 0, math.MaxUint64)
+	end := r.released(s) // what is released later waits for the next pass, so that other replicas get their turns
+	p, err := e.plan(s, end, 0, math.MaxUint64)
 	for after := raftlog.Index(0); err == nil && p.due; after = p.last.LastIndex {
 		p, err = e.confirmedPlan(ctx, after)
 		if err != nil || !p.due {
 			break
 		}
 		err = e.condense(ctx, c, p)
+		if p.last.NextOffset >= end {
+			break
+		}
 	}
 	return err
 }

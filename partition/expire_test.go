@@ -303,6 +303,21 @@ func TestExpiryKeepsAbortedRecordsHidden(t *testing.T) {
 }
 
 // A queue that is settled in order is left to the trim.
+// The backlog sets the rate of a pass. Without it, a busy queue would fill the disk faster than the passes free it.
+func TestExpiryBacklog(t *testing.T) {
+	c := newCluster(t, 1, withPins)
+	c.command(pinCommand, 1)
+	c.pass(200)
+	n := c.leader()
+	c.eventually("the backlog has most of the log", func() bool {
+		return n.rep.ExpiryBacklog() > sizeOfSegments(n.rep)/2
+	})
+	n.mustExpire()
+	if left := n.rep.ExpiryBacklog(); left > pinSegmentBytes {
+		t.Errorf("after a pass, the backlog has %d bytes", left)
+	}
+}
+
 func TestExpiryCutsOnlyDivisibleBatches(t *testing.T) {
 	r := &Replica{cfg: Config{Limits: Limits{StateBytes: 1 << 20}}}
 	for header, want := range map[string]int{"indivisible": 3, "other": 1} {

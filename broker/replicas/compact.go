@@ -83,7 +83,7 @@ func (h *Replica) backlog(r *partition.Replica) (b partition.Backlog) {
 
 func (m *Manager) compactReplica(h *Replica, r *partition.Replica) bool {
 	began := time.Now()
-	done, err := r.Compact(m.ctx, m.cfg.Compaction.MemoryBytes, m.compactPace(h))
+	done, err := r.Compact(m.ctx, m.cfg.Compaction.MemoryBytes, m.compactPace(h, m.compactBacklog))
 	m.notePass(h, began, done, err)
 	return err == nil
 }
@@ -111,7 +111,8 @@ func (m *Manager) notePass(h *Replica, began time.Time, done partition.Compacted
 }
 
 // compactPace returns what waits, during one pass, for as long as reading or writing so many bytes may take.
-func (m *Manager) compactPace(h *Replica) func(context.Context, int) error {
+// waiting returns the bytes that wait for such passes.
+func (m *Manager) compactPace(h *Replica, waiting func() int64) func(context.Context, int) error {
 	var backlog int64
 	var measured time.Time
 	return func(_ context.Context, bytes int) error {
@@ -121,7 +122,7 @@ func (m *Manager) compactPace(h *Replica) func(context.Context, int) error {
 		}
 		now := time.Now()
 		if now.Sub(measured) > time.Second { // a pass may take an hour
-			backlog, measured = m.compactBacklog(), now
+			backlog, measured = waiting(), now
 		}
 		rate := compactRate(m.cfg.Compaction.Rate(), backlog)
 		if rate < 0 {

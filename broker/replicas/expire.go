@@ -61,7 +61,8 @@ func (m *Manager) expire(h *Replica, e *partition.Expiry, silent map[raft.Server
 		return partition.MemberProgress{Applied: raftlog.Index(s.AppliedIndex), Last: raftlog.Index(s.LastIndex)}, err
 	}
 	began := time.Now()
-	done, err := e.Run(m.ctx, m.compactPace(h))
+	waiting := func() int64 { return m.compactBacklog() + e.Replica.ExpiryBacklog() }
+	done, err := e.Run(m.ctx, m.compactPace(h, waiting))
 	if err != nil || done != (partition.Compacted{}) {
 		m.notePass(h, began, done, err)
 	}
