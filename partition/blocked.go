@@ -10,9 +10,9 @@ const blockedShare = 10
 
 // BacklogCounter is a Keeper or Holder that can count the records that it needs.
 type BacklogCounter interface {
-	// LargestBacklog is an upper bound on the records before an offset that any one reader has not settled. The readers
+	// TotalBacklog is an upper bound on the records before an offset that any reader has not settled. The readers
 	// of the Keeper count only if keeps is set. It may be called from any goroutine.
-	LargestBacklog(before record.Offset, keeps bool) int64
+	TotalBacklog(before record.Offset, keeps bool) int64
 }
 
 // RetentionBlocked returns the oldest unsettled offset, and the size of the local segments that stay behind it although
@@ -32,7 +32,7 @@ func (r *Replica) RetentionBlocked() (oldest record.Offset, bytes int64) {
 	}
 	oldest = max(r.firstNeeded(s), r.Offsets().LogStart)
 	bytes, records := sizeBetween(segments, oldest, released, r.Gaps())
-	if bytes == 0 || counter.LargestBacklog(released, s.KeepUnsettled) > records/blockedShare {
+	if bytes == 0 || counter.TotalBacklog(released, s.KeepUnsettled) > records/blockedShare {
 		return 0, 0
 	}
 	return oldest, bytes

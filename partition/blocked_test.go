@@ -12,7 +12,7 @@ type backlogMachine struct {
 	backlog int64
 }
 
-func (m *backlogMachine) LargestBacklog(record.Offset, bool) int64 { return m.backlog }
+func (m *backlogMachine) TotalBacklog(record.Offset, bool) int64 { return m.backlog }
 
 func TestRetentionBlocked(t *testing.T) {
 	for name, tc := range map[string]struct {

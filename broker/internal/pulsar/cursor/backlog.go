@@ -2,10 +2,10 @@ package cursor
 
 import "github.com/flotilla-log/flotilla/proto/record"
 
-// LargestBacklog is an upper bound on the offsets before end that any one cursor has not acknowledged.
-func (m *Machine) LargestBacklog(end record.Offset) (largest int64) {
+// TotalBacklog is an upper bound on the offsets before end that any cursor has not acknowledged.
+func (m *Machine) TotalBacklog(end record.Offset) (total int64) {
 	m.EachBacklog(0, end, record.Gaps{}, func(_ string, backlog int64, _ record.Offset) {
-		largest = max(largest, backlog)
+		total += backlog
 	})
-	return largest
+	return total
 }

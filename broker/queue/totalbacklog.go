@@ -18,8 +18,8 @@ func (m *Machine) awaitsGroup(only []string) bool {
 	return len(only) == 0 && m.groups[""] == nil
 }
 
-// LargestBacklog implements partition.BacklogCounter.
-func (m *Machine) LargestBacklog(before record.Offset, keeps bool) (largest int64) {
+// TotalBacklog implements partition.BacklogCounter.
+func (m *Machine) TotalBacklog(before record.Offset, keeps bool) (total int64) {
 	if !keeps {
 		return 0
 	}
@@ -32,17 +32,17 @@ func (m *Machine) LargestBacklog(before record.Offset, keeps bool) (largest int6
 	for name, g := range m.groups {
 		if name != "" || len(only) == 0 {
 			unread := int64(max(before-m.floor.next(g), 0))
-			largest = max(largest, unread+g.waiting()+int64(g.openCount()+g.paged()))
+			total += unread + g.waiting() + int64(g.openCount()+g.paged())
 		}
 	}
-	return largest
+	return total
 }
 
-// LargestBacklog implements partition.BacklogCounter.
-func (j *joined) LargestBacklog(before record.Offset, keeps bool) int64 {
-	c, ok := j.companion.(interface{ LargestBacklog(record.Offset) int64 })
+// TotalBacklog implements partition.BacklogCounter.
+func (j *joined) TotalBacklog(before record.Offset, keeps bool) int64 {
+	c, ok := j.companion.(interface{ TotalBacklog(record.Offset) int64 })
 	if !ok {
 		return int64(before)
 	}
-	return max(j.Machine.LargestBacklog(before, keeps), c.LargestBacklog(before))
+	return j.Machine.TotalBacklog(before, keeps) + c.TotalBacklog(before)
 }

@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-func TestLargestBacklog(t *testing.T) {
+func TestTotalBacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newFake(t, Settings{Queue: true, Lock: time.Minute})
 		defer p.service.LeaderStop()
 		want := func(what string, backlog int64) {
 			t.Helper()
-			if got := p.machine.LargestBacklog(80, true); got != backlog {
+			if got := p.machine.TotalBacklog(80, true); got != backlog {
 				t.Errorf("%s: the backlog is %d, want %d", what, got, backlog)
 			}
 		}
@@ -24,6 +24,6 @@ func TestLargestBacklog(t *testing.T) {
 		if err := p.service.Seek(t.Context(), Attempt{}, "slow", 30, true); err != nil {
 			t.Fatal(err)
 		}
-		want("a slow subscription", 50)
+		want("and a slow subscription", 51)
 	})
 }
