@@ -269,7 +269,7 @@ func (r *Replica) restored(index raftlog.Index) {
 
 // applied is called by the state machine after each group of entries.
 func (r *Replica) applied(sum applySummary) {
-	if sum.batches {
+	if sum.batches || sum.trimmed {
 		r.watchers.advance(r.Offsets())
 	}
 	r.group.TellExpedited()

@@ -30,9 +30,31 @@ type watcher struct {
 	place     int         // its index in list.waits plus one, or 0; guarded by list.mu
 	fired     atomic.Bool
 	isolation record.Isolation
+	// notify, unless it is nil, replaces ch. The watcher then waits for any offsets but seen.
+	notify func()
+	seen   record.Offsets
+}
+
+func (w *watcher) due(o record.Offsets) bool {
+	if w.notify != nil {
+		return o != w.seen
+	}
+	return o.End(w.isolation) > w.from
+}
+
+// NotifyChange calls notify once, as soon as the offsets differ from seen, leadership is lost, or the replica closes.
+// It may call for nothing. notify must neither block nor call the replica. stop may be called more than once.
+func (r *Replica) NotifyChange(seen record.Offsets, notify func()) (stop func()) {
+	w := &watcher{notify: notify, seen: seen}
+	w.start(r, false)
+	return w.stop
 }
 
 func (w *watcher) wake() {
+	if w.notify != nil {
+		w.notify()
+		return
+	}
 	w.fired.Store(true)
 	if w.set != nil && w.set.deferred.Add(-1) > 0 {
 		return
@@ -48,8 +70,7 @@ func (w *watcher) wake() {
 func (w *watcher) start(r *Replica, local bool) {
 	w.list, w.poll = &r.watchers, nil
 	closed, full := w.list.add(w)
-	o := r.Offsets()
-	ended := closed || o.End(w.isolation) > w.from || r.broken() != nil || !local && !r.IsLeader()
+	ended := closed || w.due(r.Offsets()) || r.broken() != nil || !local && !r.IsLeader()
 	switch {
 	case ended:
 		if listed := w.list.remove(w); listed || closed || full { // otherwise the replica has just woken it
@@ -104,7 +125,7 @@ func (ws *watchers) advance(o record.Offsets) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	for i := len(ws.waits) - 1; i >= 0; i-- {
-		if w := ws.waits[i]; o.End(w.isolation) > w.from {
+		if w := ws.waits[i]; w.due(o) {
 			ws.removeLocked(w)
 			w.wake()
 		}

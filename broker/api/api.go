@@ -169,6 +169,9 @@ type FetchRequest struct {
 	Forward bool
 	// Interrupt may be nil. A value from it ends the wait as MaxWait does, unless Forward is set.
 	Interrupt <-chan struct{}
+	// Wake is a second Interrupt, for a caller that watches further partitions itself. If it is not nil, the results of
+	// the partitions that this broker leads have a Source.
+	Wake <-chan struct{}
 }
 
 // FetchPartition is one partition of a FetchRequest.
@@ -195,6 +198,15 @@ type FetchResult struct {
 	PreferredReplica *Endpoint
 	// Follower is set if a follower in the consumer's rack answered.
 	Follower bool
+	// Source is the replica that answered, or nil: see FetchRequest.Wake.
+	Source ChangeNotifier
+}
+
+// ChangeNotifier is the leading replica of a partition.
+type ChangeNotifier interface {
+	// NotifyChange calls notify once, as soon as the offsets differ from seen or the replica does not lead. It may call
+	// for nothing. notify must not block. stop may be called more than once.
+	NotifyChange(seen record.Offsets, notify func()) (stop func())
 }
 
 // PositionKind chooses among the ways to name an offset.

@@ -361,6 +361,9 @@ func (f *fetch) locate(i int) (readable bool) {
 	if out.PreferredReplica != nil {
 		return false
 	}
+	if f.req.Wake != nil && !f.local(i) {
+		out.Source = r
+	}
 	if p.Offset >= out.LogStart {
 		r.NoteFetch(p.Offset)
 	}

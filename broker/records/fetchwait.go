@@ -153,6 +153,7 @@ func (f *fetch) sleep(ctx context.Context, check <-chan time.Time) (woken bool) 
 		return true
 	case <-f.timer.C:
 	case <-f.req.Interrupt:
+	case <-f.req.Wake:
 	case <-ctx.Done():
 	case <-f.log.route.Context.Done():
 	}

@@ -47,6 +47,8 @@ func TestFetches(t *testing.T) {
 		{"partitions get room in order", testOrder},
 		{"a batch that does not fit ends the wait", testFullResponse},
 		{"an interrupt ends the wait", testInterrupt},
+		{"a session hears of changes in idle partitions", testParkedSession},
+		{"a stream hears of changes in idle partitions", testParkedStream},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			s.T, s.c.T = t, t

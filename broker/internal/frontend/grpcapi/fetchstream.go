@@ -14,6 +14,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/parked"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -41,7 +42,8 @@ const maxCredit = int64(1) << 40
 type fetchSession struct {
 	mu         sync.Mutex
 	partitions map[api.TopicPartition]*fetchCursor
-	order      []*fetchCursor // those served last come last
+	order      []*fetchCursor // those served last come last; it lacks the parked ones
+	parked     parked.Set[*fetchCursor]
 	credit     int64
 	minBytes   int
 	maxWait    time.Duration
@@ -66,6 +68,8 @@ type fetchCursor struct {
 	// What the client was told last; a change is sent even without data. told is false until the first message.
 	told                    bool
 	highWatermark, logStart record.Offset
+	lastNews                time.Time
+	parked                  bool
 }
 
 func (s *logService) Fetch(stream fetchServer) error {
@@ -74,6 +78,7 @@ func (s *logService) Fetch(stream fetchServer) error {
 	f.session.changed = make(chan struct{}, 1)
 	ctx, cancel := joinStop(stream.Context(), s.stopping)
 	defer cancel()
+	defer f.session.parked.Close()
 	return toStatus(s.orStopping(f.run(ctx)))
 }
 
@@ -87,10 +92,10 @@ func (f *fetchStream) run(ctx context.Context) error {
 		}
 	}()
 	for {
-		req, cursors, wait := f.session.next(f.svc.opts)
+		req, cursors, wait := f.session.next(f.svc.opts, brokerOf(ctx).MetadataChanged)
 		var err error
 		switch {
-		case len(cursors) > 0:
+		case req.MaxBytes > 0:
 			if d := brokerOf(ctx).Throttled(api.UsesFetch); d > 0 {
 				server.Pause(ctx, d)
 				break // the client may want something else by now
@@ -161,7 +166,7 @@ func (s *fetchSession) update(m *pb.FetchRequest, svc *logService) error {
 		s.add(p, svc)
 	}
 	if len(s.partitions) > svc.opts.MaxFetchPartitions {
-		s.order = nil // nothing is fetched for a call that is about to end
+		s.credit = 0 // nothing is fetched for a call that is about to end
 		return invalid("the stream has more than %d partitions", svc.opts.MaxFetchPartitions)
 	}
 	return nil
@@ -182,6 +187,10 @@ func (s *fetchSession) drop(tp api.TopicPartition) {
 		return
 	}
 	delete(s.partitions, tp)
+	if c.parked {
+		s.parked.Remove(c)
+		return
+	}
 	for i, o := range s.order {
 		if o == c {
 			s.order = append(s.order[:i], s.order[i+1:]...)
@@ -208,17 +217,27 @@ func (s *fetchSession) end() {
 	s.wake()
 }
 
-// next says what to fetch. Without credit or partitions there are no cursors, and wait says whether the client may
+// next says what to fetch. Without credit or partitions the request is empty, and wait says whether the client may
 // still change that.
-func (s *fetchSession) next(o Options) (req api.FetchRequest, cursors []*fetchCursor, wait bool) {
+func (s *fetchSession) next(
+	o Options, metadataChanged func() <-chan struct{},
+) (req api.FetchRequest, cursors []*fetchCursor, wait bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.credit <= 0 || len(s.order) == 0 {
+	if s.credit <= 0 || len(s.partitions) == 0 {
 		return req, nil, !s.ended
 	}
 	req = api.FetchRequest{MinBytes: s.minBytes, MaxBytes: int(min(s.credit, int64(o.MaxFetchBytes), streamMessageBytes)),
 		MaxWait: s.maxWait, Isolation: s.isolation, Rack: s.rack}
 	req.MinBytes = min(req.MinBytes, req.MaxBytes)
+	if s.minBytes == req.MinBytes && parked.Allows(&req) { // true for all requests of a stream, or for none
+		var resumed []*fetchCursor
+		resumed, req.Wake = s.parked.Resume(metadataChanged)
+		for _, c := range resumed {
+			c.parked = false
+		}
+		s.order = slices.Insert(s.order, 0, resumed...)
+	}
 	cursors = append(cursors, s.order...)
 	for _, c := range cursors {
 		if !c.told {
@@ -304,20 +323,28 @@ func (s *fetchSession) take(results []api.FetchResult, cursors []*fetchCursor, o
 	if s.decode {
 		dec = newDecoder(o)
 	}
-	for _, r := range results {
+	now := time.Now()
+	for i := range results {
+		r := results[i]
 		c := byTP[r.TopicPartition]
 		if c == nil || s.partitions[c.tp] != c {
 			continue
 		}
-		if d := s.advance(c, &r, dec); d != nil {
-			if dec != nil || d.Error != nil { // what was decoded refers to the batches
-				r.Batches, r.Release = nil, nil
-			}
-			m.resp.Partitions = append(m.resp.Partitions, d)
-			m.batches = append(m.batches, r.Batches)
-			m.releases = append(m.releases, r.Release)
+		d := s.advance(c, &r, dec)
+		if d == nil {
+			at := parked.Position{Offset: c.offset, Isolation: s.isolation, LastNews: c.lastNews}
+			c.parked = s.parked.Park(c, at, &results[i], now)
+			continue
 		}
+		c.lastNews = now
+		if dec != nil || d.Error != nil { // what was decoded refers to the batches
+			r.Batches, r.Release = nil, nil
+		}
+		m.resp.Partitions = append(m.resp.Partitions, d)
+		m.batches = append(m.batches, r.Batches)
+		m.releases = append(m.releases, r.Release)
 	}
+	s.order = slices.DeleteFunc(s.order, func(c *fetchCursor) bool { return c.parked })
 	return m
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
+	"github.com/flotilla-log/flotilla/broker/internal/server/parked"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -54,14 +55,9 @@ func (s *service) fetchInto(ctx context.Context, r *request, req *kmsg.FetchRequ
 	if out.errorCode = in.code; in.code != errNone {
 		return out
 	}
-	if req.Version >= 13 {
-		s.nameTargets(in.targets)
-	}
-	asked := s.toFetch(req, in)
+	results, held, err := s.fetchTargets(ctx, r, req, in)
 	places := in.places
-	asked.Rack, asked.KafkaListener = req.Rack, r.conn.listener
-	r.conn.validations.limitWait(&asked)
-	results, held, err := s.fetchHeld(ctx, asked, &r.conn.paid)
+	in.results = results
 	out.lent.add(results)
 	out.held = held
 	if err != nil || len(results) != len(places) {
@@ -90,6 +86,39 @@ func (s *service) fetchInto(ctx context.Context, r *request, req *kmsg.FetchRequ
 	out.sessionID, out.errorCode = in.end(got, out)
 	return out
 }
+
+// fetchTargets fetches again, for the rest of the wait, if a parked partition has changed while the others had nothing.
+func (s *service) fetchTargets(
+	ctx context.Context, r *request, req *kmsg.FetchRequest, in *sessionFetch,
+) ([]api.FetchResult, holding, error) {
+	for began, repeated := time.Now(), false; ; repeated = true {
+		news := in.collect(s.broker.MetadataChanged)
+		if req.Version >= 13 {
+			s.nameTargets(in.targets)
+		}
+		asked := s.toFetch(req, in)
+		asked.Rack, asked.KafkaListener = req.Rack, r.conn.listener
+		if parked.Allows(&asked) && !slices.ContainsFunc(asked.Partitions, inOffsetsTopic) {
+			asked.Wake, in.isolation = news, asked.Isolation
+		} else if in.parked > 0 {
+			in.session.parked.ResumeAll()
+			continue
+		}
+		r.conn.validations.limitWait(&asked)
+		until := began.Add(asked.MaxWait)
+		if repeated {
+			asked.MaxWait = max(time.Until(until), 0)
+		}
+		results, held, err := s.fetchHeld(ctx, asked, &r.conn.paid)
+		done := err != nil || held.bytes > 0 || slices.ContainsFunc(results, hasAnswer) || !time.Now().Before(until)
+		if done || in.parked == 0 || !in.session.parked.Changed() {
+			return results, held, err
+		}
+		dropRecords(results, &r.conn.paid)
+	}
+}
+
+func hasAnswer(r api.FetchResult) bool { return len(r.Batches) > 0 || r.Err != nil }
 
 // fetchBytesMin is what a fetch may read although slow consumers fill the memory for responses.
 const fetchBytesMin = 1 << 20
@@ -197,7 +226,7 @@ func (s *service) toFetch(req *kmsg.FetchRequest, f *sessionFetch) api.FetchRequ
 		Local:     req.ReplicaID == debuggingConsumer || req.ReplicaState.ID == debuggingConsumer,
 	}
 	asked.MinBytes = min(asked.MinBytes, asked.MaxBytes)
-	if len(targets) == 0 {
+	if len(targets)+f.parked == 0 {
 		asked.MaxWait = 0 // there is nothing to wait for
 	}
 	for i := range targets {

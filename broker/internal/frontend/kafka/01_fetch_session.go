@@ -15,6 +15,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
+	"github.com/flotilla-log/flotilla/broker/internal/server/parked"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -38,7 +39,7 @@ const (
 	// sessionPartitionBytes is the memory that a partition of a session takes, besides the name of its topic.
 	sessionPartitionBytes = 384
 	// sessionBytesMin is the least that a session is charged, because its map begins with room for eight partitions.
-	sessionBytesMin = 512
+	sessionBytesMin = 1024
 )
 
 // sessionKey names a partition in a session: by the topic's name or by its ID, never by both.
@@ -51,7 +52,9 @@ type sessionKey struct {
 // sessionPartition is what a session remembers of a partition: what the client asks for, and what it was told.
 type sessionPartition struct {
 	fetchTarget
-	offsets record.Offsets // noOffsets: to be told again
+	offsets  record.Offsets // noOffsets: to be told again
+	lastNews time.Time
+	element  *list.Element // in fetchSession.order; nil while the partition is parked
 }
 
 // fetchSession is one client's session. mu guards epoch, parts, peak, order and bytes; sessionCache.mu guards the
@@ -63,12 +66,14 @@ type fetchSession struct {
 
 	mu    sync.Mutex
 	epoch int32 // of the next request
-	parts map[sessionKey]*list.Element
+	parts map[sessionKey]*sessionPartition
 	peak  int // the most entries that parts has had
 	// order has the partitions in the order in which they are fetched. Those that gave data go to its end, so that all
 	// get their turn where a response has not room for all.
 	order *list.List
 	bytes int64
+	// parked has the idle partitions, which are not in order.
+	parked parked.Set[*sessionPartition]
 
 	// Guarded by sessionCache.mu:
 	created, used time.Time
@@ -105,9 +110,13 @@ type sessionFetch struct {
 	session      *fetchSession
 	epoch        int32 // that the session has after this request
 
-	elements []*list.Element      // of session.order, for each target; valid while the session has that epoch
+	parked    int // the session's partitions that are no targets
+	isolation record.Isolation
+
+	elements []*sessionPartition  // for each target; valid while the session has that epoch
 	asked    []api.FetchPartition // the targets that the broker is asked for
 	places   []int                // which target each of those is
+	results  []api.FetchResult    // for each of those
 	got      []fetchedPartition   // for each target; the response keeps it
 }
 
@@ -134,7 +143,7 @@ func emptied[T any](s []T) []T {
 	return s[:0]
 }
 
-// begin finds out what a request is to fetch. The caller fetches the targets and then calls end.
+// begin finds out what a request is to fetch. The caller calls collect, fetches the targets and then calls end.
 func (c *sessionCache) begin(tenant tenancy.Key, req *kmsg.FetchRequest) *sessionFetch {
 	f := sessionFetches.Get().(*sessionFetch)
 	f.cache, f.tenant, f.byID = c, tenant, req.Version >= 13
@@ -187,10 +196,32 @@ func (f *sessionFetch) resume(s *fetchSession, req *kmsg.FetchRequest) {
 		return
 	}
 	f.session, f.epoch = s, s.epoch
-	f.targets, f.elements = slices.Grow(f.targets, len(s.parts)), slices.Grow(f.elements, len(s.parts))
-	for e := s.order.Front(); e != nil; e = e.Next() {
-		f.targets, f.elements = append(f.targets, e.Value.(*sessionPartition).fetchTarget), append(f.elements, e)
+}
+
+// collect makes targets of a session's partitions that are not parked, and returns the channel for news of the others.
+func (f *sessionFetch) collect(metadataChanged func() <-chan struct{}) (news <-chan struct{}) {
+	s := f.session
+	if s == nil {
+		return nil
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f.targets, f.elements, f.asked, f.places = emptied(f.targets), emptied(f.elements), emptied(f.asked), f.places[:0]
+	if s.epoch != f.epoch { // the response is void, and the news are for the later request
+		f.parked = 0
+		return nil
+	}
+	resumed, news := s.parked.Resume(metadataChanged)
+	for _, p := range resumed {
+		p.element = s.order.PushFront(p)
+	}
+	f.parked = len(s.parts) - s.order.Len()
+	f.targets, f.elements = slices.Grow(f.targets, s.order.Len()), slices.Grow(f.elements, s.order.Len())
+	for e := s.order.Front(); e != nil; e = e.Next() {
+		p := e.Value.(*sessionPartition)
+		f.targets, f.elements = append(f.targets, p.fetchTarget), append(f.elements, p)
+	}
+	return news
 }
 
 func nextEpoch(e int32) int32 {
@@ -255,20 +286,31 @@ func (s *fetchSession) change(req *kmsg.FetchRequest) {
 // set adds a partition, or changes how a known one is fetched. offsets are those that the client was told; a known
 // partition keeps its own.
 func (s *fetchSession) set(t fetchTarget, offsets record.Offsets) {
-	if e, ok := s.parts[t.key()]; ok {
-		p := e.Value.(*sessionPartition)
+	if p, ok := s.parts[t.key()]; ok {
 		p.offset, p.maxBytes, p.epoch = t.offset, t.maxBytes, t.epoch
+		if p.element == nil {
+			s.parked.Remove(p)
+			p.element = s.order.PushFront(p)
+		}
 		return
 	}
-	s.parts[t.key()] = s.order.PushBack(&sessionPartition{fetchTarget: t, offsets: offsets})
+	p := &sessionPartition{fetchTarget: t, offsets: offsets, lastNews: time.Now()}
+	p.element = s.order.PushBack(p)
+	s.parts[t.key()] = p
 	s.bytes += sessionCost(&t)
 }
 
 func (s *fetchSession) forget(k sessionKey) {
-	if e, ok := s.parts[k]; ok {
-		s.bytes -= sessionCost(&e.Value.(*sessionPartition).fetchTarget)
-		s.order.Remove(e)
-		delete(s.parts, k)
+	p, ok := s.parts[k]
+	if !ok {
+		return
+	}
+	s.bytes -= sessionCost(&p.fetchTarget)
+	delete(s.parts, k)
+	if p.element == nil {
+		s.parked.Remove(p)
+	} else {
+		s.order.Remove(p.element)
 	}
 }
 
@@ -299,18 +341,33 @@ func (f *sessionFetch) endIncremental(got []fetchedPartition, out *fetchReply) (
 	if s.epoch != f.epoch { // another request has come in between
 		return s.id, errInvalidFetchSessionEpoch
 	}
+	now := time.Now()
 	for i := range got {
-		e := f.elements[i]
-		p := e.Value.(*sessionPartition)
+		p := f.elements[i]
 		if !p.news(&f.targets[i], &got[i]) {
 			continue
 		}
+		p.lastNews = now
 		if len(got[i].batches) > 0 {
-			s.order.MoveToBack(e)
+			s.order.MoveToBack(p.element)
 		}
 		out.add(&f.targets[i], got[i])
 	}
+	f.park(now)
 	return s.id, errNone
+}
+
+// park leaves the idle partitions out of the next fetches. The caller holds the session's mu.
+func (f *sessionFetch) park(now time.Time) {
+	s := f.session
+	for i := range f.results {
+		p := f.elements[f.places[i]]
+		at := parked.Position{Offset: offset(p.offset), Isolation: f.isolation, LastNews: p.lastNews}
+		if s.parked.Park(p, at, &f.results[i], now) {
+			s.order.Remove(p.element)
+			p.element = nil
+		}
+	}
 }
 
 // news says whether the client is to be told of the partition, and remembers that it was. An error is told every time,
@@ -324,7 +381,7 @@ func (p *sessionPartition) news(t *fetchTarget, got *fetchedPartition) bool {
 
 // create makes a session from a fetch that named all partitions, and returns its ID. It returns 0 if there is no room.
 func (c *sessionCache) create(f *sessionFetch, got []fetchedPartition) int32 {
-	s := &fetchSession{byID: f.byID, epoch: epochNew + 1, parts: make(map[sessionKey]*list.Element, len(got)),
+	s := &fetchSession{byID: f.byID, epoch: epochNew + 1, parts: make(map[sessionKey]*sessionPartition, len(got)),
 		order: list.New(), tenant: f.tenant}
 	for i := range got {
 		t := f.targets[i]
@@ -411,6 +468,7 @@ func (c *sessionCache) remove(id int32) {
 func (c *sessionCache) removeLocked(s *fetchSession) {
 	delete(c.sessions, s.id)
 	c.bytes -= s.charged
+	s.parked.Close()
 }
 
 // size returns how many sessions there are, and the bytes that they take.

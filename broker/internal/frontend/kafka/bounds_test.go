@@ -22,7 +22,9 @@ func TestWorstFetchSessions(t *testing.T) {
 			}
 			for range shape.sessions {
 				second.SessionID = c.create(c.begin("", first), make([]fetchedPartition, shape.partitions))
-				if f := c.begin("", second); len(f.targets) != shape.kept {
+				f := c.begin("", second)
+				f.collect(func() <-chan struct{} { return nil })
+				if len(f.targets) != shape.kept {
 					t.Fatalf("%d partitions remain, with error %d", len(f.targets), f.code)
 				}
 			}
