@@ -14,7 +14,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/group"
 	"github.com/flotilla-log/flotilla/broker/groups"
-	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool"
 	"github.com/flotilla-log/flotilla/broker/internal/load/usage"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -304,8 +303,7 @@ func (b *Broker) openServices(context.Context) error {
 	b.exchangePressure(subscriptions)
 	b.queues = queues.New(b.route, queues.Config{Now: b.cfg.Seams.Now, Append: b.records.AppendOnce,
 		Guard: &b.logGuard, Sync: b.syncWithClock, OpenMax: b.cfg.Seams.QueueOpenMax, Believed: b.believedNow,
-		Validate: b.modules.Validator.CheckMessages, Memory: subscriptions,
-		HeldMax: memlimit.HeldMessages(b.plan().Limit)})
+		Validate: b.modules.Validator.CheckMessages, Memory: subscriptions})
 	b.groups = groups.New(b.route, groups.Config{
 		Settings:     group.Settings{OffsetsRetention: b.cfg.OffsetsRetention, SessionTimeoutMin: b.cfg.MinSessionTimeout},
 		Coordinators: b.coordinators, ListOffset: b.records.ListOffsetAnywhere, MayDescribe: b.admin.MayDescribe,

@@ -77,6 +77,7 @@ func (m *Machine) stepAndCharge(ev Event, at place) Result {
 	g = m.groups[ev.group()]
 	if g != nil {
 		g.shrink()
+		g.exemption = g.exempt(g.held > heldCounted && m.account.mayLend())
 	}
 	m.chargeChange(before, g)
 	return res

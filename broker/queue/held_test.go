@@ -4,51 +4,78 @@ import (
 	"testing"
 	"time"
 
-	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/hashicorp/go-hclog"
 )
 
-// holdAll takes messages under pinned locks until there are no more, and returns their number.
-func (p *fakePartition) holdAll() (n int) {
+// holdAll takes messages under pinned locks until there are no more.
+func (p *fakePartition) holdAll() (held []Message) {
 	for {
 		got, err := p.service.Take(p.t.Context(), TakeRequest{Max: giveAtOnce, MaxBytes: 1 << 20, Lock: UntilSettled})
 		if err != nil {
 			p.t.Fatal(err)
 		}
 		if len(got) == 0 {
-			return n
+			return held
 		}
-		n += len(got)
+		held = append(held, got...)
 	}
 }
 
-func TestHeldMessagesHaveTheirOwnBoundAndOutlastTheLeader(t *testing.T) {
-	const heldMax = 30_000
-	withQueue(t, Settings{Queue: true, Lock: time.Minute, HeldMax: heldMax}, func(t *testing.T, p *fakePartition) {
-		for range 14 {
+// withBacklog runs a test on a queue with more messages than openMax, under a memory limit.
+func withBacklog(t *testing.T, poolBytes int64, test func(*testing.T, *fakePartition, *MemoryPool)) {
+	withQueue(t, Settings{Queue: true, Lock: time.Minute, HoldMore: true}, func(t *testing.T, p *fakePartition) {
+		memory := NewMemoryPool(poolBytes, hclog.NewNullLogger())
+		p.chargeTo(memory.Open("jobs"))
+		for range backlogMessages / 10_000 {
 			p.send(10_000)
 		}
-		if n := p.holdAll(); n != openMax+heldMax {
-			t.Fatalf("consumers hold %d messages", n)
-		}
-		p.fail()
-		if _, held, err := p.service.Adopt(t.Context()); err != nil || len(held) != openMax+heldMax {
-			t.Errorf("the next leader has adopted %d locks, %v", len(held), err)
-		}
+		test(t, p, memory)
 	})
 }
 
-func TestHeldMessagesLeaveDelayedOnesTheirRoom(t *testing.T) {
-	settings := Settings{Queue: true, Lock: time.Minute, OpenMax: 100, HeldMax: 500}
-	withQueue(t, settings, func(t *testing.T, p *fakePartition) {
-		p.send(500)
-		p.sendWith(1000, record.Due(time.Now().Add(time.Hour)))
-		p.send(1)
-		if n := p.holdAll(); n != 501 {
-			t.Fatalf("consumers hold %d messages", n)
+const backlogMessages = 140_000
+
+func TestHeldMessagesLeaveRoomForNewOnes(t *testing.T) {
+	withBacklog(t, 1<<30, func(t *testing.T, p *fakePartition, _ *MemoryPool) {
+		wantRoom := func(when string) {
+			t.Helper()
+			settings := p.service.cfg.Settings("")
+			p.machine.view("", func(g *group, _ int64) {
+				if room := g.room(&settings); room != openMax-heldCounted {
+					t.Errorf("%s, there is room for %d messages", when, room)
+				}
+			})
 		}
-		time.Sleep(time.Hour)
-		if got := p.takeAll(""); len(got) != 1000 {
-			t.Errorf("%d delayed messages were delivered", len(got))
+		held := p.holdAll()
+		if len(held) != backlogMessages {
+			t.Fatalf("consumers hold %d messages", len(held))
+		}
+		wantRoom("while they are held")
+		p.fail()
+		if _, adopted, err := p.service.Adopt(t.Context()); err != nil || len(adopted) != backlogMessages {
+			t.Errorf("the next leader has adopted %d locks, %v", len(adopted), err)
+		}
+		wantRoom("under the next leader")
+		p.apply(encoded(returning("", held, Return)))
+		wantRoom("when they are requeued")
+		p.fail()
+		wantRoom("after a start from a checkpoint")
+	})
+}
+
+func TestHeldMessagesCauseNoPressure(t *testing.T) {
+	withBacklog(t, 1<<30, func(t *testing.T, p *fakePartition, memory *MemoryPool) {
+		if !p.service.Subscription("").MayHoldMore() {
+			t.Error("an empty pool lends nothing")
+		}
+		p.alter(func(s *Settings) { s.Priorities = true })
+		if p.service.Subscription("").MayHoldMore() {
+			t.Error("a queue with priorities lends")
+		}
+		p.alter(func(s *Settings) { s.Priorities = false })
+		memory.Open("others").Add(1 << 30 / lendingShare)
+		if held := len(p.holdAll()); held != openMax || p.service.Subscription("").MayHoldMore() {
+			t.Errorf("with no memory to lend, consumers hold %d messages, or may hold more", held)
 		}
 	})
 }

@@ -101,7 +101,7 @@ type Settings struct {
 	DeadLetter string        // a topic for messages that are rejected; empty: they stay in the log only
 	Saved      time.Time     // the group is a saved position, and ends then: nobody receives from it; zero: it is none
 	OpenMax    int           // how many messages may be open; 0: openMax, or orderedMax
-	HeldMax    int           // how many more may be open under pinned locks: see held.go
+	HoldMore   bool          // more may be open under pinned locks: see held.go
 	Filter     filter.Filter // only messages that match are given out; the others end when the group passes them
 
 	AsQueue       bool // the group is a subscription that clients use as a queue: it may have pinned locks and a policy

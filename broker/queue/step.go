@@ -28,6 +28,8 @@ type group struct {
 	packed int    // the number of those messages
 	held   int    // the open messages that consumers have under pinned locks: see held.go
 
+	exemption exemption
+
 	backlogs map[key]backlog // of the keys that have pages
 	txns     transactions
 	baseline baseline

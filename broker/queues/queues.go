@@ -43,7 +43,7 @@ import (
 	"github.com/flotilla-log/flotilla/proto/record/filter"
 )
 
-// Config is what Queues need beside a Router. All of it is required, but for OpenMax, HeldMax, Believed and Memory.
+// Config is what Queues need beside a Router. All of it is required, but for OpenMax, Believed and Memory.
 type Config struct {
 	Now   func() time.Time // the wall clock
 	Guard *wallclock.Guard // of time.Now
@@ -56,8 +56,6 @@ type Config struct {
 	// OpenMax is how many messages a subscription may have in memory, in each partition; 0: as many as package queue
 	// says.
 	OpenMax int
-	// HeldMax is how many more messages AMQP and JMS consumers may hold, from feature.HeldMessages on.
-	HeldMax int
 	// Believed is Now, but does not follow a jump ahead. Idle subscriptions expire by it; nil: they never do.
 	Believed func() time.Time
 	// Memory bounds the state of all subscriptions on this broker; nil: there is no limit.
@@ -218,7 +216,7 @@ func (q *Queues) parseSettings(s *metadata.State, topic, group string) queue.Set
 	out.SkippedPages = s.Level >= feature.SelectorBacklogs
 	out.Runs = s.Level >= feature.QueueRuns
 	if s.Level >= feature.HeldMessages {
-		out.HeldMax = q.cfg.HeldMax
+		out.HoldMore = true
 	}
 	out.NoStock, out.NoKeyPages = s.Level < feature.Piggyback, s.Level < feature.KeyPages
 	if group == "" {

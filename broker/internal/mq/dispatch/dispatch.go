@@ -59,7 +59,6 @@ type Dispatcher struct {
 	reading    *semaphore.Weighted // bytes that homes are reading from backlogs
 	unwritten  budgets             // bytes that receivers hold
 	claim      *pool.Claim         // for unwritten
-	borrowed   atomic.Int64        // messages: see held.go
 
 	ctx      context.Context
 	cancel   context.CancelFunc

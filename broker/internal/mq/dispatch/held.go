@@ -1,38 +1,33 @@
 package dispatch
 
-import (
-	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
-	"github.com/flotilla-log/flotilla/proto/feature"
+import "github.com/flotilla-log/flotilla/proto/feature"
+
+// A consumer without a prefetch count may always hold prefetchMax unsettled messages. It gets more credit in steps, for
+// as long as its store has the memory. One that was refused asks again when it settles, and at each sweep.
+
+const (
+	// heldMax keeps a consumer's tokens within one call between brokers.
+	heldMax = 1 << 20
+	// creditStep is how much unused credit a consumer gets beyond prefetchMax.
+	creditStep = 8192
 )
 
-// A consumer without a prefetch count may always hold prefetchMax unsettled messages. For more, it borrows credit from
-// a pool that the homes of a broker share, and whose size follows from the memory limit. A member's credit changes only
-// under its home's mutex. One that has found the pool empty asks again when it settles, and at each sweep.
+// lender is a store with state for each held message. MayHoldMore does not block. A volatile store is none, because its
+// budget counts a message whether it is held or not.
+type lender interface{ MayHoldMore() bool }
 
-// borrowStep is how much unused credit a consumer borrows.
-const borrowStep = 8192
-
-// heldMax limits the unsettled messages of a consumer that has the pool to itself.
-func (d *Dispatcher) heldMax() int {
-	if d.route.Metadata.Level() < feature.HeldMessages {
-		return prefetchMax
+// extraCredit is how many messages beyond prefetchMax a member may hold if it has no prefetch count.
+func (h *home) extraCredit(m *member) int {
+	wanted := min(len(m.held)+creditStep, heldMax) - prefetchMax
+	if wanted <= 0 || m.phase != consuming || m.info.Prefetch != 0 || !h.mayHoldMore() {
+		return 0
 	}
-	return memlimit.HeldMessages(d.cfg.MemoryLimit)
+	return wanted
 }
 
-// borrow adjusts a member's share of the pool. What it has claimed from an earlier home counts even beyond the pool.
-func (h *home) borrow(m *member) {
-	excess := len(m.held) - prefetchMax
-	if m.borrowed == 0 && excess+borrowStep <= 0 {
-		return
+func (h *home) mayHoldMore() bool {
+	if store, ok := h.store.(lender); ok {
+		return store.MayHoldMore()
 	}
-	share := max(excess, 0)
-	if h.closed {
-		share = 0
-	} else if m.phase == consuming && m.info.Prefetch == 0 {
-		free := h.d.heldMax() - prefetchMax - int(h.d.borrowed.Load())
-		share = max(share, min(excess+borrowStep, m.borrowed+free))
-	}
-	h.d.borrowed.Add(int64(share - m.borrowed))
-	m.borrowed = share
+	return h.d.route.Metadata.Level() >= feature.HeldMessages
 }

@@ -23,9 +23,9 @@ func (h *hoarder) Deliver(from mq.Consumer, deliveries []mq.Delivery) {
 }
 
 func TestMemoryBoundsAConsumerWithoutAPrefetchLimit(t *testing.T) {
-	const messages, alone, beside = 110_000, 420 << 20 / 4096, 65_535
+	const messages, always = 110_000, 65_535
 	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: func(cfg *broker.Config) {
-		cfg.Memory.LimitBytes = 420 << 20
+		cfg.Memory.LimitBytes = 640 << 20 // it lends the locks of about 130,000 messages
 		cfg.Seams.Messaging = func(b *broker.Broker, ops mq.Operations) { operations.Store(b, ops) }
 	}})
 	a := connect(t, c, 1)
@@ -46,14 +46,13 @@ func TestMemoryBoundsAConsumerWithoutAPrefetchLimit(t *testing.T) {
 			return nil
 		})
 	}
-	holds(hoard(named("first")), alone)
-	a.consume(named("first"), mq.ConsumerInfo{Prefetch: 1}).expect(1, alone+1)
+	holds(hoard(named("first")), messages)
 
 	second := hoard(named("second"))
-	holds(second, beside)
-	a.consume(named("second"), mq.ConsumerInfo{Prefetch: 1}).expect(1, beside+1)
+	holds(second, always)
+	a.consume(named("second"), mq.ConsumerInfo{Prefetch: 1}).expect(1, always+1)
 
 	_, err := a.b.DeleteQueue(t.Context(), mq.DeleteQueue{Name: named("first")})
 	must(t, err)
-	holds(second, alone)
+	holds(second, messages-1)
 }

@@ -192,9 +192,6 @@ func (h *home) close(refusal *mq.Error) {
 	h.stopTimer()
 	for l, a := range h.attachments {
 		l.turnAway(&frame{queue: h.queue.ID, attachment: a.number}, refusal)
-		for _, m := range a.members {
-			h.borrow(m)
-		}
 	}
 	for i := range h.early {
 		h.early[i].from.turnAway(&h.early[i].frame, refusal)

@@ -146,7 +146,7 @@ func (c *clientFlow) allowDeferred() {
 
 // capacity is the number of messages that the client could take if it held a given number.
 func (m *merger) capacity(held int) int {
-	n := cmp.Or(m.info.Prefetch, m.d.heldMax()) - held
+	n := cmp.Or(m.info.Prefetch, heldMax) - held
 	if m.info.Pull {
 		n = int(min(int64(n), m.allowed-m.passed))
 	}

@@ -20,7 +20,7 @@ type member struct {
 	dealt []mq.Delivery // not sent yet
 	// reattached says that it was consuming before this attachment.
 	reattached bool
-	borrowed   int // credit beyond prefetchMax: see held.go
+	extra      int // credit beyond prefetchMax: see held.go
 
 	// Only plans use these, and one at a time.
 	planned     uint64 // the number of the last plan with a seat for it
@@ -38,7 +38,7 @@ func (m *member) announce() {
 
 // credit is the number of messages that the member may still get.
 func (m *member) credit() int {
-	n := cmp.Or(m.info.Prefetch, prefetchMax+m.borrowed) - len(m.held)
+	n := cmp.Or(m.info.Prefetch, prefetchMax+m.extra) - len(m.held)
 	if m.info.Pull {
 		return min(n, int(min(max(m.limit, m.sent)-m.sent, prefetchMax)))
 	}
@@ -145,7 +145,7 @@ func (h *home) evict(m *member) {
 
 // refresh puts a member into the rotation or takes it out, and forgets a member that is finished.
 func (h *home) refresh(m *member) {
-	h.borrow(m)
+	m.extra = h.extraCredit(m)
 	ready := m.phase == consuming && m.credit() > 0 && m.unwritten < m.window && !m.from.blocked && !h.excludes(m) &&
 		(!h.queue.Settings.SingleActive || m == h.active && !h.outranked)
 	if ready != (m.index >= 0) || m.phase == ended {

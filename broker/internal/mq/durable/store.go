@@ -42,6 +42,8 @@ func (s *store) Update(*mq.Queue) { s.group().PolicyChanged() }
 
 func (s *store) group() queue.Subscription { return s.service.Subscription(s.queue.Subscription) }
 
+func (s *store) MayHoldMore() bool { return s.group().MayHoldMore() }
+
 func (s *store) BeginWait(credit int) bool { return s.group().BeginWait(credit) }
 func (s *store) BeginSelect() bool         { return s.group().BeginSelect() }
 func (s *store) PromiseWait(promised bool) { s.group().PromiseAwait(promised) }
