@@ -48,6 +48,7 @@ func TestFetches(t *testing.T) {
 		{"a batch that does not fit ends the wait", testFullResponse},
 		{"an interrupt ends the wait", testInterrupt},
 		{"a session hears of changes in idle partitions", testParkedSession},
+		{"idle partitions keep their turns", testParkedOrder},
 		{"a stream hears of changes in idle partitions", testParkedStream},
 	} {
 		t.Run(test.name, func(t *testing.T) {

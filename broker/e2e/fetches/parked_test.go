@@ -2,6 +2,7 @@ package fetches
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -13,6 +14,8 @@ import (
 // idleMs is a wait after which the partitions of a consumer are parked.
 const idleMs = 150
 
+const responseBytes = 64 << 10
+
 // session is a Kafka fetch session at broker 1.
 type session struct {
 	suite
@@ -23,7 +26,7 @@ type session struct {
 // next returns what a fetch tells. offsets has the new positions, by partition.
 func (s *session) next(waitMs int32, offsets map[int32]int64) (told string) {
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 12, 1, 1<<20, waitMs
+	req.Version, req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 12, 1, responseBytes, waitMs
 	req.SessionID, req.SessionEpoch = s.id, s.epoch
 	for partition, offset := range offsets {
 		p := kmsg.NewFetchRequestTopicPartition()
@@ -91,6 +94,26 @@ func testParkedSession(st suite) {
 	if got := s.next(0, nil); got != "0 failed;1 failed;" && got != "1 failed;0 failed;" {
 		s.Fatalf("after the deletion, the fetch tells %q", got)
 	}
+}
+
+// A batch that exceeds the limit of a response is returned only as the first. Partitions that were served since must
+// not overtake it when they return from being parked.
+func testParkedOrder(st suite) {
+	s := &session{suite: st, topic: "ordered"}
+	s.c.CreateTopic(s.topic, 3, 1)
+	for partition := range int32(3) {
+		s.c.Produce(s.topic, partition, "a")
+	}
+	for partition := range int32(3) { // each is served once, in this order
+		s.next(0, map[int32]int64{partition: 0})
+		s.next(0, map[int32]int64{partition: 1})
+	}
+	s.expect(idleMs, nil, "")
+	s.c.Produce(s.topic, 1, strings.Repeat("x", responseBytes))
+	s.c.Produce(s.topic, 0, "b")
+	s.expect(0, nil, "0 has 0 to 2;1 has 0 to 2;")
+	s.c.Produce(s.topic, 2, "b")
+	s.expect(0, map[int32]int64{0: 2}, "1 has 0 to 2;2 has 0 to 2;")
 }
 
 func testParkedStream(s suite) {

@@ -1,6 +1,7 @@
 package grpcapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -43,6 +44,7 @@ type fetchSession struct {
 	mu         sync.Mutex
 	partitions map[api.TopicPartition]*fetchCursor
 	order      []*fetchCursor // those served last come last; it lacks the parked ones
+	turns      uint64
 	parked     parked.Set[*fetchCursor]
 	credit     int64
 	minBytes   int
@@ -69,6 +71,7 @@ type fetchCursor struct {
 	told                    bool
 	highWatermark, logStart record.Offset
 	lastNews                time.Time
+	turn                    uint64 // fetchSession.order ascends by it
 	parked                  bool
 }
 
@@ -177,7 +180,14 @@ func (s *fetchSession) add(p *pb.FetchPartition, svc *logService) {
 	s.drop(tp)
 	c := &fetchCursor{tp: tp, id: api.PartitionID(p.GetPartitionId()), offset: record.Offset(p.GetOffset()),
 		maxBytes: svc.clampFetch(p.GetMaxBytes()), session: p.GetSession(), leaderOnly: p.GetLeaderOnly()}
-	s.partitions[tp] = c
+	s.enqueue(c)
+}
+
+// enqueue puts a partition at the end of the order.
+func (s *fetchSession) enqueue(c *fetchCursor) {
+	s.turns++
+	c.turn = s.turns
+	s.partitions[c.tp] = c
 	s.order = append(s.order, c)
 }
 
@@ -236,7 +246,8 @@ func (s *fetchSession) next(
 		for _, c := range resumed {
 			c.parked = false
 		}
-		s.order = slices.Insert(s.order, 0, resumed...)
+		s.order = append(s.order, resumed...)
+		slices.SortFunc(s.order, func(a, b *fetchCursor) int { return cmp.Compare(a.turn, b.turn) })
 	}
 	cursors = append(cursors, s.order...)
 	for _, c := range cursors {
@@ -371,8 +382,7 @@ func (s *fetchSession) advance(c *fetchCursor, r *api.FetchResult, dec *decoder)
 		return d
 	}
 	if d.Error == nil { // a failed partition leaves the stream; a served one goes to the end of the queue
-		s.partitions[c.tp] = c
-		s.order = append(s.order, c)
+		s.enqueue(c)
 	}
 	return d
 }

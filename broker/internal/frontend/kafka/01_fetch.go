@@ -111,7 +111,7 @@ func (s *service) fetchTargets(
 		}
 		results, held, err := s.fetchHeld(ctx, asked, &r.conn.paid)
 		done := err != nil || held.bytes > 0 || slices.ContainsFunc(results, hasAnswer) || !time.Now().Before(until)
-		if done || in.parked == 0 || !in.session.parked.Changed() {
+		if done || r.conn.validations.pending.Load() || in.parked == 0 || !in.session.parked.Changed() {
 			return results, held, err
 		}
 		dropRecords(results, &r.conn.paid)

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"container/list"
 	"iter"
 	"maps"
@@ -54,6 +55,7 @@ type sessionPartition struct {
 	fetchTarget
 	offsets  record.Offsets // noOffsets: to be told again
 	lastNews time.Time
+	turn     uint64        // fetchSession.order ascends by it
 	element  *list.Element // in fetchSession.order; nil while the partition is parked
 }
 
@@ -71,6 +73,7 @@ type fetchSession struct {
 	// order has the partitions in the order in which they are fetched. Those that gave data go to its end, so that all
 	// get their turn where a response has not room for all.
 	order *list.List
+	turns uint64
 	bytes int64
 	// parked has the idle partitions, which are not in order.
 	parked parked.Set[*sessionPartition]
@@ -212,9 +215,7 @@ func (f *sessionFetch) collect(metadataChanged func() <-chan struct{}) (news <-c
 		return nil
 	}
 	resumed, news := s.parked.Resume(metadataChanged)
-	for _, p := range resumed {
-		p.element = s.order.PushFront(p)
-	}
+	s.putBack(resumed)
 	f.parked = len(s.parts) - s.order.Len()
 	f.targets, f.elements = slices.Grow(f.targets, s.order.Len()), slices.Grow(f.elements, s.order.Len())
 	for e := s.order.Front(); e != nil; e = e.Next() {
@@ -222,6 +223,27 @@ func (f *sessionFetch) collect(metadataChanged func() <-chan struct{}) (news <-c
 		f.targets, f.elements = append(f.targets, p.fetchTarget), append(f.elements, p)
 	}
 	return news
+}
+
+// putBack gives partitions the places in the order that they had before they were parked.
+func (s *fetchSession) putBack(resumed []*sessionPartition) {
+	slices.SortFunc(resumed, func(a, b *sessionPartition) int { return cmp.Compare(a.turn, b.turn) })
+	next := s.order.Front()
+	for _, p := range resumed {
+		for next != nil && next.Value.(*sessionPartition).turn < p.turn {
+			next = next.Next()
+		}
+		if next == nil {
+			p.element = s.order.PushBack(p)
+		} else {
+			p.element = s.order.InsertBefore(p, next)
+		}
+	}
+}
+
+func (s *fetchSession) nextTurn() uint64 {
+	s.turns++
+	return s.turns
 }
 
 func nextEpoch(e int32) int32 {
@@ -289,12 +311,11 @@ func (s *fetchSession) set(t fetchTarget, offsets record.Offsets) {
 	if p, ok := s.parts[t.key()]; ok {
 		p.offset, p.maxBytes, p.epoch = t.offset, t.maxBytes, t.epoch
 		if p.element == nil {
-			s.parked.Remove(p)
-			p.element = s.order.PushFront(p)
+			s.parked.Report(p)
 		}
 		return
 	}
-	p := &sessionPartition{fetchTarget: t, offsets: offsets, lastNews: time.Now()}
+	p := &sessionPartition{fetchTarget: t, offsets: offsets, lastNews: time.Now(), turn: s.nextTurn()}
 	p.element = s.order.PushBack(p)
 	s.parts[t.key()] = p
 	s.bytes += sessionCost(&t)
@@ -350,6 +371,7 @@ func (f *sessionFetch) endIncremental(got []fetchedPartition, out *fetchReply) (
 		p.lastNews = now
 		if len(got[i].batches) > 0 {
 			s.order.MoveToBack(p.element)
+			p.turn = s.nextTurn()
 		}
 		out.add(&f.targets[i], got[i])
 	}

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"slices"
+	"sync/atomic"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/wake"
@@ -15,15 +16,21 @@ import (
 type validations struct {
 	// queued has a value while a validation waits for its turn. Its capacity is 1.
 	queued chan struct{}
+	// pending is set for as long as it waits, also after a fetch has taken that value.
+	pending atomic.Bool
 	// last is a partition that was validated since the last fetch, or nil. It belongs to conn.process.
 	last *api.TopicPartition
 }
 
 // arrive ends the wait of the fetch that is being served.
-func (v *validations) arrive() { wake.Up(v.queued) }
+func (v *validations) arrive() {
+	v.pending.Store(true)
+	wake.Up(v.queued)
+}
 
 // begin undoes arrive if no fetch was waiting.
 func (v *validations) begin() {
+	v.pending.Store(false)
 	select {
 	case <-v.queued:
 	default:

@@ -12,6 +12,8 @@
 //     the watch. It also reports that it has lost the leadership, or is closed.
 //  3. A fetch that begins after a change of the metadata, such as a revoked permission, has all partitions. So has one
 //     every recheckEvery, for the errors that no replica reports.
+//  4. The caller puts a partition back at its old place in the order. Further ahead, it could keep a batch that is
+//     larger than a response from ever being the first. Further behind, it would wait for the backlogs of others.
 //
 // Nothing is stored, so there is no crash point. A parked partition takes less memory than it takes in a waiting fetch.
 package parked
@@ -107,15 +109,15 @@ func (s *Set[K]) Park(key K, at Position, r *api.FetchResult, now time.Time) boo
 	if s.watches == nil {
 		s.watches, s.abandoned = map[K]func(){}, time.AfterFunc(abandonedAfter, s.ResumeAll)
 	}
-	s.watches[key] = r.Source.NotifyChange(r.Offsets, func() { s.report(key) })
+	s.watches[key] = r.Source.NotifyChange(r.Offsets, func() { s.Report(key) })
 	return true
 }
 
-// Remove forgets a partition, and reports whether it was parked.
-func (s *Set[K]) Remove(key K) bool {
+// Remove forgets a partition.
+func (s *Set[K]) Remove(key K) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.remove(key)
+	s.remove(key)
 }
 
 func (s *Set[K]) remove(key K) bool {
@@ -155,7 +157,7 @@ func (s *Set[K]) reportAll() {
 	for key, stop := range s.watches {
 		stop()
 		s.watches[key] = func() {} // the replica may be closed, and its memory is to be freed
-		s.report(key)
+		s.Report(key)
 	}
 }
 
@@ -166,7 +168,8 @@ func (s *Set[K]) Changed() bool {
 	return len(s.changed) > 0
 }
 
-func (s *Set[K]) report(key K) {
+// Report has the next Resume return a partition, if it is parked.
+func (s *Set[K]) Report(key K) {
 	s.changedMu.Lock()
 	defer s.changedMu.Unlock()
 	s.changed = append(s.changed, key)
