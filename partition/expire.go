@@ -262,14 +262,14 @@ func (r *Replica) keepNeeded(batch []byte, h record.Header, needs *Needs) ([]byt
 	case needed == int64(h.Next()-h.BaseOffset):
 		return batch, nil
 	}
-	whole := false
+	var keptUntil record.Offset
 	out, _, err := record.Filter(batch, r.cfg.Limits.StateBytes, func(rec *record.Record) bool {
-		if _, found := rec.Header(needs.wholeWith); found && needs.wholeWith != "" {
-			whole = true
+		if end := min(needs.groupEnd(rec), h.Next()); needs.count(rec.Offset, end) > 0 {
+			keptUntil = max(keptUntil, end)
 		}
-		return needs.count(rec.Offset, rec.Offset+1) > 0
+		return rec.Offset < keptUntil
 	})
-	if err == nil && (whole || len(out) >= len(batch)) { // the producer may have compressed it better
+	if err == nil && len(out) >= len(batch) { // the producer may have compressed it better
 		return batch, nil
 	}
 	return out, err

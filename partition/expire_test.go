@@ -318,12 +318,13 @@ func TestExpiryBacklog(t *testing.T) {
 	}
 }
 
-func TestExpiryCutsOnlyDivisibleBatches(t *testing.T) {
+func TestExpiryKeepsGroupsWhole(t *testing.T) {
 	r := &Replica{cfg: Config{Limits: Limits{StateBytes: 1 << 20}}}
-	for header, want := range map[string]int{"indivisible": 3, "other": 1} {
+	for header, want := range map[string]int{"group": 2, "other": 1} {
 		b := record.NewBuilder(record.BuilderOptions{})
-		appended := errors.Join(b.Append(record.Record{Headers: []record.HeaderField{{Key: header}}}),
-			b.Append(record.Record{Value: []byte("needed")}), b.Append(record.Record{Value: []byte("last")}))
+		first := record.Record{Headers: []record.HeaderField{{Key: header, Value: []byte("2")}}}
+		appended := errors.Join(b.Append(first),
+			b.Append(record.Record{Value: []byte("needed")}), b.Append(first))
 		batch, built := b.Build()
 		h, parsed := record.ParseHeader(batch)
 		if err := errors.Join(appended, built, parsed); err != nil {
@@ -331,7 +332,7 @@ func TestExpiryCutsOnlyDivisibleBatches(t *testing.T) {
 		}
 		needs := NewNeeds(100, 1<<20)
 		needs.Keep(1, 2)
-		needs.KeepWholeBatchesWith("indivisible")
+		needs.KeepGroupsWhole("group")
 		kept, err := r.keepNeeded(batch, h, needs)
 		if err != nil || int(record.CountOf(kept)) != want {
 			t.Errorf("with the header %q, %d records stay, want %d: %v", header, record.CountOf(kept), want, err)

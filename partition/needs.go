@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"sort"
+	"strconv"
 
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -28,12 +29,11 @@ type SparseHolder interface {
 // Needs is a set of offsets whose records must stay. It has some ranges, and all offsets from its Tail on. If it would
 // exceed its memory, the tail moves down, so it never has fewer offsets than were added.
 type Needs struct {
-	tail      record.Offset
-	ranges    []offsetRange // they ascend and do not touch after normalize
-	rangesMax int
-	added     int // the ranges that were added below the tail
-	// wholeWith is the name of a header that makes its batch indivisible, or empty.
-	wholeWith string
+	tail        record.Offset
+	ranges      []offsetRange // they ascend and do not touch after normalize
+	rangesMax   int
+	added       int    // the ranges that were added below the tail
+	groupHeader string // see KeepGroupsWhole
 }
 
 type offsetRange struct{ from, to record.Offset }
@@ -50,8 +50,19 @@ func (n *Needs) Tail() record.Offset { return n.tail }
 // KeepFrom adds all offsets from one on.
 func (n *Needs) KeepFrom(from record.Offset) { n.tail = min(n.tail, from) }
 
-// KeepWholeBatchesWith makes a batch stay as it is if any of its records is needed, and any has a header.
-func (n *Needs) KeepWholeBatchesWith(header string) { n.wholeWith = header }
+// KeepGroupsWhole names a header with which a record begins a group in its batch. The value is the group's number of
+// records, in decimal. If any of them is needed, all stay.
+func (n *Needs) KeepGroupsWhole(header string) { n.groupHeader = header }
+
+// groupEnd follows the last offset of the group that a record begins. Any other record is a group by itself.
+func (n *Needs) groupEnd(r *record.Record) record.Offset {
+	text, found := r.Header(n.groupHeader)
+	if !found || n.groupHeader == "" {
+		return r.Offset + 1
+	}
+	size, _ := strconv.ParseInt(string(text), 10, 32)
+	return r.Offset + record.Offset(max(size, 1))
+}
 
 // Keep adds the offsets from one up to another. The largest offset stands for no end.
 func (n *Needs) Keep(from, to record.Offset) {

@@ -97,7 +97,7 @@ type heldLister interface {
 // ListHeld implements partition.SparseHolder. Pulsar's batches stay whole even if the companion holds nothing: the
 // first record has the schema and the producer of all, and message IDs refer to it.
 func (j *joined) ListHeld(needs *partition.Needs) {
-	needs.KeepWholeBatchesWith(properties.PulsarBatch)
+	needs.KeepGroupsWhole(properties.PulsarBatch)
 	first, holds := j.companion.Held()
 	if !holds {
 		return
