@@ -72,7 +72,7 @@ func (t *Trace) Summary() string {
 	case Marker:
 		return "The offset has a transaction marker, which no reader delivers."
 	case Compacted:
-		return "The offset has no record. Compaction has removed it, or a recovery has left a gap in the offsets."
+		return "The offset has no record. Compaction or retention has removed it, or a recovery has left a gap."
 	case Deleted:
 		return fmt.Sprintf("The record was deleted, by retention or on request. The partition begins at offset %d.",
 			t.Offsets.LogStart)
