@@ -3,8 +3,6 @@ package pulsar
 import (
 	"errors"
 	"time"
-
-	"github.com/flotilla-log/flotilla/broker/internal/pulsar/cursor"
 )
 
 // Policies are what a partition's leader enforces. A zero field is off.
@@ -57,7 +55,7 @@ const (
 )
 
 // CompactionSubscription is the durable subscription that has acknowledged what compaction has removed.
-const CompactionSubscription = cursor.Compaction
+const CompactionSubscription = "__compaction"
 
 // CompactionStatus describes the last compaction that the current leader has started.
 type CompactionStatus struct {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -26,7 +27,7 @@ func TestEachHeld(t *testing.T) {
 func TestCompactionHoldsAllFromItsOldestMessageOn(t *testing.T) {
 	m := NewMachine()
 	c := Cursor{Acked: Set{{0, 5}, {6, 100}}}
-	if err := m.Apply(Encode(c.Events(Compaction)...), time.Now(), 1); err != nil {
+	if err := m.Apply(Encode(c.Events(pulsar.CompactionSubscription)...), time.Now(), 1); err != nil {
 		t.Fatal(err)
 	}
 	var got []Range
