@@ -63,7 +63,8 @@ func (n *noisyTenant) listeners() []noisyListener {
 			amqpFrame(1, 1, "\x00\x14\x00\x0a\x00")+ // channel.open
 				amqpFrame(1, 1, "\x00\x3c\x00\x28\x00\x00\x00\x01q\x00")+ // basic.publish
 				amqpFrame(2, 1, "\x00\x3c\x00\x00"+bigEndian(0)+bigEndian(4<<20)+"\x00\x00")),
-		raw("pulsar", sized(sized(pulsarwire.Fields{1: pulsarwire.Connect, pulsarwire.Connect: pulsarLogin.Encode()}.Encode())),
+		raw("pulsar", sized(sized(
+			pulsarwire.Fields{1: pulsarwire.Connect, pulsarwire.Connect: pulsarLogin.Encode()}.Encode())),
 			bigEndian(1<<20)+bigEndian(16)),
 		web("sqs", "/", 4<<20),
 		raw("mqtt", "\x10\x0c\x00\x04MQTT\x04\x02\x00\x00\x00\x00", "\x30\x80\x80\x3c"), // CONNECT; PUBLISH of 960 KiB

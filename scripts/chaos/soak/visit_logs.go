@@ -124,7 +124,8 @@ func (v visit) viaPulsar(context.Context) error {
 	}
 	c := v.dialPulsarLeader(topic)
 	defer c.Close()
-	c.Send(pulsarwire.Subscribe, pulsarwire.Fields{1: topic, 2: v.id, 3: pulsarExclusive, 4: 0, 5: 0, 6: v.id, 8: durable}, "")
+	c.Send(pulsarwire.Subscribe,
+		pulsarwire.Fields{1: topic, 2: v.id, 3: pulsarExclusive, 4: 0, 5: 0, 6: v.id, 8: durable}, "")
 	c.Await(pulsarwire.Success)
 	c.Send(pulsarwire.Producer, pulsarwire.Fields{1: topic, 2: 0, 3: 1, 4: v.id}, "")
 	c.Await(pulsarwire.ProducerSuccess)
