@@ -59,7 +59,7 @@ func TestEveryOperationHasARule(t *testing.T) {
 var untouched = strings.Fields(`
 	api.Endpoint api.Principal api.Message api.ObjectWrite api.Mechanism api.Measure api.ClientGroup api.ACLFilter
 	api.GroupProtocol api.JoinResult api.SyncResult record.Record time.Time mq.Message mq.Table mq.ConsumerInfo
-	mq.QueueSettings mq.Connection Read.Release Busy CheckDefinition
+	mq.QueueSettings mq.Connection Read.Release FetchResult.Source Busy CheckDefinition
 	pulsar.Client pulsar.Stats pulsar.Consumer pulsar.Leader SubscribeRequest.Properties AlterRequest.Properties
 	streamsgroup.Task streamsgroup.Pair streamsgroup.Endpoint Subtopology.ID .Process
 	readers.Kind readers.Action Reader.OrderedAs ListRequest.Name readers.Filter clients.Producer
