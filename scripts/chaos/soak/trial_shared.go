@@ -56,7 +56,7 @@ func exchangeDriver(kind string, arguments amqp.Table, queues int, headers func(
 	return d
 }
 
-func (f *flow) othersTopics() string { return "others/" + f.name }
+func (f *flow) othersTopics() string { return "probes/others/" + f.name }
 
 func (f *flow) writeForOthers() error {
 	p := f.mqttProber()
