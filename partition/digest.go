@@ -23,6 +23,9 @@ const (
 	markFineMax = 4 << 10 // bytes of state
 	// Coarse marks are for the rest: busy partitions, many producers, consumer groups.
 	markCoarse = 4096
+	// A mark holds up all entries while the state is encoded. So the step between coarse marks doubles until each entry
+	// pays for at most markEntryBytes of state. Replicas with different steps share the marks of the larger one.
+	markEntryBytes = 64
 	// marksKept of each kind are in memory, 16 bytes each.
 	marksKept = 16
 )
@@ -89,7 +92,8 @@ var digestTable = crc64.MakeTable(crc64.ECMA)
 
 // noteMarks takes the marks that lie between the entries applied so far and the next one.
 func (s *state) noteMarks(next raftlog.Index) {
-	if at := (next - 1) / markCoarse * markCoarse; s.marks.due(at, s.marks.coarse) {
+	step := s.marks.coarseStep()
+	if at := (next - 1) / step * step; at >= s.applied && s.marks.due(at, s.marks.coarse) {
 		if sum, ok := s.sum(); ok {
 			s.marks.coarse.add(Mark{at, sum})
 		}
@@ -103,6 +107,14 @@ func (s *state) noteMarks(next raftlog.Index) {
 			s.marks.fine.add(Mark{at, sum})
 		}
 	}
+}
+
+func (m *marks) coarseStep() raftlog.Index {
+	step := markCoarse
+	for step*markEntryBytes < m.size {
+		step *= 2
+	}
+	return raftlog.Index(step)
 }
 
 // due says that the state at index at is the present one and was not noted yet.

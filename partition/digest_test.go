@@ -238,3 +238,32 @@ func TestMarksOfAStateThatShrinks(t *testing.T) {
 		t.Error("fine marks are not taken again")
 	}
 }
+
+// A large state is encoded for few of the entries, and its marks agree with those of a replica that knows its size
+// sooner, or finds it small again sooner.
+func TestMarksOfALargeStateAreRare(t *testing.T) {
+	const step = 4 * markCoarse
+	a, b := newDigestReplica(t), newDigestReplica(t)
+	for r, asked := range map[*digestReplica]uint64{a: 10, b: 20} {
+		machine := &wordMachine{words: []string{strings.Repeat("x", step*markEntryBytes*3/4)}}
+		r.state.host = machine
+		for index := uint64(1); index <= 3*step; index += 50 {
+			r.fsm.Apply(&raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: []byte{machineCommandMin, 'w'}})
+			if index == 2*step/50*50+51 {
+				if got := r.state.marks.coarse; len(got) != 2 || got[0].Index != step {
+					t.Errorf("the marks of the large state are %v", got)
+				}
+				machine.words = nil
+			}
+			if index == 2*step/50*50+markCoarse/50*50+50*asked+1 {
+				r.digest()
+			}
+		}
+	}
+	if _, differ := compareDigests(a.digest(), b.digest()); differ != 0 {
+		t.Errorf("a false alarm at entry %d", differ)
+	}
+	if _, ok := a.digest().At(2*step + 2*markCoarse); !ok {
+		t.Error("the marks of the small state are still rare")
+	}
+}
