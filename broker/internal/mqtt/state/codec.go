@@ -1,7 +1,6 @@
 package state
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/wire"
@@ -134,19 +133,31 @@ func list[S ~[]T, T any](c *Codec, v *S, item func(*Codec, *T)) {
 func table[M ~map[K]V, K comparable, V any](
 	c *Codec, m *M, compare func(K, K) int, key func(*Codec, *K), value func(*Codec, *V),
 ) {
-	var keys []K
+	type entry struct {
+		key   K
+		value V
+	}
 	if c.decoding {
 		*m = M{}
-	} else if len(*m) > 0 {
-		keys = slices.SortedFunc(maps.Keys(*m), compare)
+		for n := c.in.Count(1); n > 0 && c.in.Err() == nil; n-- {
+			var e entry
+			key(c, &e.key)
+			value(c, &e.value)
+			(*m)[e.key] = e.value
+		}
+		return
 	}
-	list(c, &keys, func(c *Codec, k *K) {
-		var v V
-		if key(c, k); !c.decoding {
-			v = (*m)[*k]
-		}
-		if value(c, &v); c.decoding {
-			(*m)[*k] = v
-		}
-	})
+	c.out = wire.PutUint(c.out, uint64(len(*m)))
+	if len(*m) == 0 { // as most maps of a session are
+		return
+	}
+	entries := make([]entry, 0, len(*m))
+	for k, v := range *m {
+		entries = append(entries, entry{k, v})
+	}
+	slices.SortFunc(entries, func(a, b entry) int { return compare(a.key, b.key) })
+	for i := range entries {
+		key(c, &entries[i].key)
+		value(c, &entries[i].value)
+	}
 }

@@ -242,6 +242,7 @@ func (x *Session) deadline() int64 {
 func (s *State) schedule(x *Session) {
 	if x.deadline() != math.MaxInt64 {
 		s.timed[x.ID] = x
+		s.quietUntil.Store(min(s.quietUntil.Load(), x.deadline()))
 	}
 }
 
@@ -291,12 +292,15 @@ func (c *Expire) apply(s step) Outcome {
 
 // AnyDue reports whether Expire would change anything.
 func (s *State) AnyDue(nowMs int64) bool {
-	for _, x := range s.timed {
-		if x.deadline() <= nowMs {
-			return true
-		}
+	if nowMs < s.quietUntil.Load() {
+		return false
 	}
-	return false
+	first := int64(math.MaxInt64)
+	for _, x := range s.timed {
+		first = min(first, x.deadline())
+	}
+	s.quietUntil.Store(first)
+	return first <= nowMs
 }
 
 // Due reports whether Expire would change a client's session.

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
@@ -93,6 +94,9 @@ type State struct {
 	// expired is for Tally.Expired. No checkpoint has it, so no command may depend on it.
 	expired map[tenancy.Key]int64
 	touched []Item
+	// quietUntil is at most the first deadline in timed, in Unix ms. AnyDue raises it while other readers run. No command
+	// may depend on it.
+	quietUntil atomic.Int64
 }
 
 // New returns an empty state.

@@ -186,6 +186,8 @@ func TestReplicasAgree(t *testing.T) {
 			restored.HeapBytes()},
 			[]any{s.usage, s.combined, len(s.timed), s.unstored, s.HeapBytes()})
 		equal(t, what, Encode(restored), Encode(s))
+		nowMs := int64(i%7) * 1000
+		equal(t, what, s.AnyDue(nowMs), restored.AnyDue(nowMs))
 	}
 }
 
