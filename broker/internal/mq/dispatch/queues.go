@@ -111,7 +111,8 @@ func (d *Dispatcher) homeOf(id mq.QueueID) *home {
 	return d.homes[id]
 }
 
-func (d *Dispatcher) sweep() {
+// sweep runs the periodic checks, and reports whether a link in use is failing.
+func (d *Dispatcher) sweep() (failing bool) {
 	leases := map[mq.Owner]bool{}
 	alive := func(o mq.Owner) bool {
 		o.Serial = 0
@@ -129,7 +130,9 @@ func (d *Dispatcher) sweep() {
 	}
 	for l := range inUse {
 		l.ping()
+		failing = failing || l.failing.Load()
 	}
+	return failing
 }
 
 func (d *Dispatcher) alive(o mq.Owner) bool { return o == mq.Owner{} || d.cfg.Directory.Alive(o) }
