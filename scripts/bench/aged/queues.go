@@ -31,6 +31,7 @@ const (
 	heldPrefetch, heldBytes       = 10, 100_000
 	delayedMessages, delayedBytes = 1_000_000, 300
 	durableQueues, queueRounds    = 5000, 2
+	queuesSettle, queuesIdle      = 20 * time.Second, 10 * time.Second // new replicas are busy for some seconds
 )
 
 func staysUnsettled(message int) bool { return message%(passingMessages/oldMessages) == 0 }
@@ -263,6 +264,15 @@ func (t *trial) manyQueues(ctx context.Context) error {
 	if err := t.timed("Declare and consume", declareAll); err != nil {
 		return err
 	}
+	if err := measure.Pause(ctx, queuesSettle); err != nil {
+		return err
+	}
+	idle, err := t.costOf(func() error { return measure.Pause(ctx, queuesIdle) })
+	if err != nil {
+		return err
+	}
+	idleCores := idle.cpu.Seconds() / idle.took.Seconds()
+	t.note("Idle CPU for each queue, µs/s", idleCores*1e6/float64(queues))
 	exchange := func(c int) (err error) {
 		for n := c; n < queueRounds*queues && err == nil; n += connections {
 			err = series{key: name(n % queues), count: 1, size: fastBytes}.publish(ctx, channels[c])
@@ -277,5 +287,7 @@ func (t *trial) manyQueues(ctx context.Context) error {
 		return err
 	}
 	t.noteMessages(exchanged, queueRounds*queues)
+	t.note("The same without the idle CPU, µs",
+		(exchanged.cpu.Seconds()-idleCores*exchanged.took.Seconds())*1e6/float64(queueRounds*queues))
 	return t.notePeak(0, "under load")
 }
