@@ -18,7 +18,7 @@ const (
 	kafkaName = "Kafka"
 	// quickParts is what runs by default. A warm Kafka leaves no time for otherParts.
 	quickParts = "kafka"
-	otherParts = "queues,trickle,compaction,growth,tls,distance,tail,volumes,builds"
+	otherParts = "shapes,queues,trickle,compaction,growth,tls,distance,tail,volumes,builds"
 )
 
 type part struct {
@@ -43,6 +43,7 @@ func (c *config) allParts() map[string]part {
 	}
 	return map[string]part{
 		"kafka":      {"Flotilla (synced) and Kafka (not synced)", all, c.besideKafka},
+		"shapes":     {"Batches of fixed shapes", all, c.fixedShapes},
 		"tls":        {"With TLS for clients and replication", all, c.encrypted},
 		"distance":   {"With proxies between the servers", all, c.atDistance},
 		"tail":       {"From end to end, while the cluster is disturbed", all[:len(all)-1], c.tail},

@@ -66,7 +66,7 @@ func volumeClusters() []volumeCluster {
 	return []volumeCluster{{
 		fileSystem: "xfs", withKafka: true,
 		cold: []trial{volumeTrial("rebuild", fifthOfGP3, (*volumeRow).rebuild)}, // its restart would undo the warm-up
-		warm: []trial{ // the rows that need the most CPU come late, when Kafka is warmest
+		warm: append(volumeShapeTrials("xfs"), // the rows that need the most CPU come late, when Kafka is warmest
 			fullSpeedTrial("xfs-100p", narrowLabel, fifthOfGP3, keyedShards, keyedClients),
 			volumeTrial("backlog", fifthOfGP3, (*volumeRow).backlog),
 			fullSpeedTrial("clients", narrowLabel+", 50 producers and 50 consumers", fifthOfGP3, keyedShards, manyClients),
@@ -74,10 +74,11 @@ func volumeClusters() []volumeCluster {
 			volumeTrial("replay", fifthOfGP3, (*volumeRow).replays),
 			fullSpeedTrial("xfs-1000p", wideLabel, fifthOfGP3, wideShards, keyedClients),
 			fullSpeedTrial("gp3", gp3Label, volume.GP3, wideShards, keyedClients),
-		},
+		),
 	}, {
 		fileSystem: "ext4",
-		warm:       []trial{fullSpeedTrial("ext4", wideLabel+", ext4", fifthOfGP3, wideShards, keyedClients)},
+		warm: append(volumeShapeTrials("ext4"),
+			fullSpeedTrial("ext4-1000p", wideLabel+", ext4", fifthOfGP3, wideShards, keyedClients)),
 	}}
 }
 

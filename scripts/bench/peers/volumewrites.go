@@ -19,7 +19,7 @@ func fullSpeedTrial(name, label string, limits volume.Limits, shards, clients in
 
 // fullSpeed times the keyed load from its first record until all are consumed and the volumes hold everything.
 func (v *volumeRow) fullSpeed(ctx context.Context, label string, shards, clients int) error {
-	topic, err := v.readyTopic(ctx, shards)
+	topic, err := v.agedTopic(ctx, shards)
 	if err != nil {
 		return err
 	}
