@@ -45,13 +45,24 @@ type indexRecord struct {
 
 func (r indexRecord) encode(points sparse) []byte {
 	b := make([]byte, indexHeaderSize+indexPointSize*len(points))
+	putPoints(b[indexHeaderSize:], points)
+	r.count, r.pointsCRC = len(points), crc.Sum(b[indexHeaderSize:])
+	r.putHeader(b)
+	return b
+}
+
+func putPoints(b []byte, points sparse) {
 	for i, p := range points {
-		q := b[indexHeaderSize+indexPointSize*i:]
+		q := b[indexPointSize*i:]
 		le.PutUint64(q[0:], uint64(p.index))
 		le.PutUint64(q[8:], uint64(p.offset))
 		le.PutUint64(q[16:], uint64(p.maxTS))
 		le.PutUint32(q[24:], p.pos)
 	}
+}
+
+// putHeader fills the first indexHeaderSize bytes of b, which are zero.
+func (r indexRecord) putHeader(b []byte) {
 	putPreamble(b, indexMagic)
 	le.PutUint16(b[10:], indexHeaderSize)
 	le.PutUint16(b[12:], indexPointSize)
@@ -69,8 +80,8 @@ func (r indexRecord) encode(points sparse) []byte {
 	le.PutUint64(b[56:], uint64(r.nextOffset))
 	le.PutUint64(b[64:], uint64(r.maxTS))
 	le.PutUint32(b[72:], uint32(r.end))
-	le.PutUint32(b[76:], uint32(len(points)))
-	le.PutUint32(b[80:], crc.Sum(b[indexHeaderSize:]))
+	le.PutUint32(b[76:], uint32(r.count))
+	le.PutUint32(b[80:], r.pointsCRC)
 	b[84] = r.generation
 	le.PutUint64(b[88:], uint64(r.header.createdAt))
 	le.PutUint64(b[96:], r.header.prevTerm)
@@ -79,7 +90,6 @@ func (r indexRecord) encode(points sparse) []byte {
 	le.PutUint32(b[112:], r.aborted.crc)
 	le.PutUint64(b[116:], uint64(r.aborted.first))
 	le.PutUint32(b[124:], crc.Sum(b[:124]))
-	return b
 }
 
 // decodeIndexHeader reads the first indexHeaderSize bytes of an index file.

@@ -59,10 +59,12 @@ func (l *Log) AdvanceRecoveryPoint() error {
 		return l.usable()
 	}
 	defer l.background.Done()
-	if err := l.writeIndex(seg, prefix.rec, prefix.points, prefix.list); err != nil {
+	end, err := l.updateIndex(seg, prefix)
+	if err != nil {
 		return err
 	}
 	l.mu.Lock()
+	seg.indexEnd = end
 	seg.recoveryPoint = prefix.rec.end
 	l.mu.Unlock()
 	l.thinIndex()

@@ -63,6 +63,7 @@ type segment struct {
 
 	// Of the active segment: where a scan after a crash begins (0: at the first frame), and about where it ends.
 	recoveryPoint, allocated int64
+	indexEnd                 *indexEnd // nil unless this process has written the index file for the recovery point
 	// storedKey is the key under which Log.files caches the points that were thinned; nil if none were.
 	storedKey *segment
 
@@ -123,7 +124,7 @@ func (s *segment) restore(r indexRecord) {
 	s.last, s.lastTerm, s.next, s.maxTS, s.end, s.gen, s.sealed = r.last, r.lastTerm, r.nextOffset, r.maxTS, r.end,
 		r.generation, r.sealed
 	s.synced, s.abortedSum = r.end, r.aborted
-	s.recoveryPoint, s.allocated, s.storedKey = 0, 0, nil
+	s.recoveryPoint, s.allocated, s.storedKey, s.indexEnd = 0, 0, nil, nil
 }
 
 // info is the segment as users see it.
