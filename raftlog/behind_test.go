@@ -254,18 +254,29 @@ func poolsKeep() bool {
 	}) < 5
 }
 
-// TestWhichLogsShareSyncs: many busy logs go on sharing commits, and a few are not written twice.
+// TestWhichLogsShareSyncs: appends share commits unless they pay for a sync of their own, and the load is not light.
 func TestWhichLogsShareSyncs(t *testing.T) {
-	for _, c := range []struct{ logs, rounds, least, most int }{{40, 12, 0, 0}, {2, 40, 40, 80}} {
-		m := openManyLogs(t, vfs.Unsynced(vfs.OS()), c.logs, 60_000)
-		for range c.rounds {
-			for i := range c.logs {
-				m.request(t, i, i+1)
+	const logs, appends = 10, 60
+	for _, c := range []struct {
+		bytes       int
+		pause       time.Duration
+		least, most int
+	}{
+		{16_000, time.Millisecond, 0, 0},
+		{60_000, time.Millisecond, appends - 10, appends},
+		{60_000, 50 * time.Millisecond, 0, 0},
+		{120_000, 100 * time.Millisecond, appends, appends},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m := openManyLogs(t, vfs.Unsynced(vfs.OS()), logs, c.bytes)
+			for i := range appends {
+				m.request(t, i%logs, i%logs+1)
+				time.Sleep(c.pause)
 			}
-		}
-		if syncs := int(m.disk.syncs.Load()); syncs < c.least || syncs > c.most {
-			t.Errorf("%d logs: %d of %d appends have a sync of their own", c.logs, syncs, c.logs*c.rounds)
-		}
+			if syncs := int(m.disk.syncs.Load()); syncs < c.least || syncs > c.most {
+				t.Errorf("%d bytes every %v: %d of %d appends have a sync of their own", c.bytes, c.pause, syncs, appends)
+			}
+		})
 	}
 }
 

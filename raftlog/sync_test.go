@@ -121,8 +121,8 @@ func openOnJournal(t *testing.T, disk vfs.FS) *Log {
 // writeLarge stores a batch that is too large for the journal, writes another one, and returns its index.
 func writeLarge(t *testing.T, l *Log) uint64 {
 	t.Helper()
-	mustStore(t, l, appenderFor(t, l).batch(1, 50_000, 1))
-	e := appenderFor(t, l).batch(1, 40_000, 1)
+	mustStore(t, l, appenderFor(t, l).batch(1, 80_000, 1))
+	e := appenderFor(t, l).batch(1, 70_000, 1)
 	if err := l.WriteLogs([]*raft.Log{e}); err != nil {
 		t.Fatal(err)
 	}

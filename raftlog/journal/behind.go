@@ -96,6 +96,7 @@ func (f *file) WriteBehind(bufs [][]byte, off int64) (int64, error) {
 func (f *file) tryBuffer(bufs [][]byte, size int, off int64) bool {
 	j, b := f.j, &f.n.buffer
 	j.mu.Lock()
+	j.load.add(size)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	place, ok := f.reserveLocked(size, off)
@@ -111,7 +112,7 @@ func (f *file) tryBuffer(bufs [][]byte, size int, off int64) bool {
 func (f *file) reserveLocked(size int, off int64) (place reservation, ok bool) {
 	j, n := f.j, f.n
 	end := off + int64(size)
-	if !n.shares() || size == 0 || end > n.reserved || n.undone(off, end) || !j.admitsLocked(n, size, j.ring.eagerMax()) {
+	if !n.shares() || size == 0 || end > n.reserved || n.undone(off, end) || !j.admitsLocked(n, size, true) {
 		return place, false
 	}
 	ok = n.buffer.growLocked(f, size, off)

@@ -5,7 +5,7 @@
 // When a caller asks for a small change to be durable, FS puts a copy of that change into its journal, one file for all
 // logs. Whoever waits at the same time shares one write and one fdatasync. The files are synced later, before the
 // journal's space is used again (settle.go), and the journal's size follows the load (size.go). A large write is not
-// copied: its own file is synced at once, as without a journal.
+// copied: its own file is synced at once, as without a journal (admit.go).
 //
 // The files that FS opens for writing are of type vfs.JournaledFile. Their WriteBehind puts a small append into the
 // journal's next commit and into a buffer, from which many appends reach the file in one write. behind.go has the

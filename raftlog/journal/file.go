@@ -60,23 +60,6 @@ func (f *file) write(bufs [][]byte, off int64, eager bool) (int64, error) {
 	return written, err
 }
 
-// copyMax is the most that one file has copied at a time. A journal holds many of them.
-func (r *ring) copyMax() int { return int(min(copyMax, r.least/16)) }
-
-// eagerMax is copyMax for WriteBehind.
-func (r *ring) eagerMax() int { return max(r.copyMax(), int(min(eagerMax, r.least/128))) }
-
-// fileShare is how many bytes one file may put into the journal between two syncs of the files. At first 16 files can
-// make that sync due. On a saturated disk it takes 128, because each copy costs throughput there, and a file's own sync
-// covers many writes.
-func (r *ring) fileShare() int {
-	share := 16 * r.copyMax() * int(r.grown())
-	if r.slow.Load() {
-		return share / 8
-	}
-	return share
-}
-
 // shares says that the next sync of the file is a commit of the journal.
 func (n *node) shares() bool { return !n.gone && !n.fresh && !n.direct }
 
@@ -87,13 +70,12 @@ func (n *node) undone(from, to int64) bool {
 
 // noteLocked takes a write of size bytes into account. The caller fills the reservation, unless that is zero.
 func (j *FS) noteLocked(n *node, bufs [][]byte, size int, off int64, eager bool) reservation {
-	most := j.ring.copyMax()
 	n.writes++
 	if n.gone || n.large || n.direct && !n.returning || size == 0 {
 		return reservation{}
 	}
 	if n.fresh {
-		if off+int64(size) > int64(most) {
+		if off+int64(size) > int64(j.ring.copyMax()) {
 			n.large, n.content = true, nil
 			return reservation{}
 		}
@@ -103,11 +85,8 @@ func (j *FS) noteLocked(n *node, bufs [][]byte, size int, off int64, eager bool)
 		copyVec(n.content[off:int(off)+size], bufs)
 		return reservation{}
 	}
-	if eager {
-		most = j.ring.eagerMax()
-	}
 	switch {
-	case !j.admitsLocked(n, size, most):
+	case !j.admitsLocked(n, size, eager):
 		j.setDirectLocked(n)
 	case eager && !n.direct:
 		return j.recordLocked(n, size, off)
@@ -123,28 +102,6 @@ func (j *FS) noteLocked(n *node, bufs [][]byte, size int, off int64, eager bool)
 
 // cost is at least the size of the record of a write.
 func (n *node) cost(size int) int { return size + recordHead + len(n.dir.path) + 1 + len(n.name) }
-
-// admitsLocked says whether the journal takes a write. A file may have most bytes waiting for a commit, and fewer
-// as the queue fills. So the largest writes leave a busy journal first, and what is never synced does not fill the
-// memory.
-//
-// A file also gets only a share of the journal between two syncs of all files, unless its writes are so small that a
-// sync of its own would cost more than the copy. So a few busy files are not written twice, while many files share
-// their syncs: together they fill the journal before one of them has used up its share.
-func (j *FS) admitsLocked(n *node, size, most int) bool {
-	if !counts(n.since) {
-		n.since, n.journaled = nil, 0
-	}
-	if n.last == nil || n.last.taken.Load() {
-		n.queued = 0
-	}
-	cost, unit := n.cost(size), j.ring.copyMax()
-	bulk := size > unit/4 && n.journaled+cost > j.ring.fileShare()
-	waiting := int64(j.copied+cost) + j.ring.queued.Load()
-	queueMax := max(j.ring.least/2, j.ring.target.Load()/8)
-	most = min(most, int(int64(j.ring.eagerMax())*(queueMax-waiting)/queueMax))
-	return !bulk && n.queued+n.pendingBytes+cost <= most && !j.overtakes(n)
-}
 
 // recordLocked gives the journal a write, behind those that are pending. The caller fills the reservation.
 func (j *FS) recordLocked(n *node, size int, off int64) reservation {
@@ -162,11 +119,7 @@ func (j *FS) recordLocked(n *node, size int, off int64) reservation {
 
 // added notes that a commit has so many more bytes of the file's records.
 func (n *node) added(c *commit, cost int) {
-	if n.since == nil {
-		n.since = c
-	}
 	n.last = c
-	n.journaled += cost
 	n.queued += cost
 }
 
@@ -223,7 +176,7 @@ func (f *file) itself(sync func() error) error {
 
 func (f *file) writeAgain(from, to int64) error {
 	size, err := f.File.Size()
-	b := make([]byte, copyMax)
+	b := make([]byte, syncCost)
 	for to = min(to, size); from < to && err == nil; from += int64(len(b)) {
 		b = b[:min(int64(len(b)), to-from)]
 		var n int
@@ -366,7 +319,7 @@ func (f *file) release(sync func() error) error {
 	}
 	j.mu.Lock()
 	c := j.ring.add([]record{{kind: kindForget, path: j.relLocked(n)}}, false)
-	n.last, n.whole, n.cut, n.since, n.from, n.to = nil, nil, nil, nil, 0, 0
+	n.last, n.whole, n.cut, n.from, n.to = nil, nil, nil, 0, 0
 	n.direct = n.writes != writes
 	j.dropLocked(n)
 	j.mu.Unlock()

@@ -20,10 +20,6 @@ import (
 const (
 	DefaultBytes = 16 << 20
 	leastBytes   = 64 << 10
-	// copyMax is the largest change of one file that goes into the journal; larger ones are not written twice.
-	copyMax = 32 << 10
-	// eagerMax is the same for WriteBehind. Up to this size the copy costs less than a sync of the file itself.
-	eagerMax = 96 << 10
 	// writeBackBytes is in which pieces a file is written while its changes are durable in the journal.
 	writeBackBytes = 128 << 10
 )
@@ -69,6 +65,7 @@ type FS struct {
 	dirs   map[string]*dir // those in which something happened, by path
 	locks  map[string]bool // taken, by path
 	copied int             // bytes of the records in node.pending, of all files
+	load   load
 }
 
 // dir is what is known of a directory's entries. FS.mu guards it.
@@ -109,11 +106,7 @@ type node struct {
 	last, whole, cut *commit
 	from, to         int64
 	writtenBack      int64 // up to where that range is on its way to the disk
-
-	// The file's share of the journal: the bytes of its records from the commit since on, which start anew when that
-	// commit is settled, and the bytes of those that wait for a leader.
-	since             *commit
-	journaled, queued int
+	queued           int   // bytes of the records that wait for a leader
 
 	syncing sync.Mutex // held by who syncs the file; taken before FS.mu
 	writes  uint64     // counts them: those that come during a sync are for the next one

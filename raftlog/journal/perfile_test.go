@@ -59,7 +59,7 @@ func TestPerFileFaults(t *testing.T) {
 
 			faulty.Add(c.fault)
 			if c.direct {
-				_, err = f.WriteAt(make([]byte, copyMax), int64(len(text)))
+				_, err = f.WriteAt(make([]byte, syncCost), int64(len(text)))
 				check(t, err)
 				if err := f.Datasync(); !errors.Is(err, syscall.EIO) {
 					t.Fatalf("the file's own sync: %v", err)

@@ -56,7 +56,6 @@ type ring struct {
 	perFile perFile
 	buffers buffers
 	queued  atomic.Int64 // bytes of the records in queue
-	slow    atomic.Bool  // the last frame took longer than slowCommit
 
 	mu      sync.Mutex
 	queue   []*commit // not written yet
@@ -75,9 +74,6 @@ type ring struct {
 	head   int64 // where the next frame goes
 	floor  int64 // where the oldest frame is that the newest durable frame asks a replay for
 }
-
-// slowCommit is the time of a commit from which the disk counts as saturated.
-const slowCommit = 100 * time.Millisecond
 
 // commitBytes is the size from which on a commit takes no more records.
 func (r *ring) commitBytes() int { return int(min(1<<20, r.least/8)) }
@@ -264,7 +260,7 @@ func (r *ring) finish(c *commit, err error, resigns bool) {
 }
 
 // store finds room for a commit and makes it durable there. Where there is none, the files have to be synced first.
-// That is enough: commitBytes, eagerMax and two paths are less than a third of the smallest journal.
+// That is enough: commitBytes, twice copyMax and two paths are less than a third of the smallest journal.
 func (r *ring) store(c *commit) error {
 	n := frameSize(c.size())
 	if err := r.resize(n); err != nil {
@@ -325,7 +321,6 @@ func (r *ring) put(c *commit, pos int64) error {
 	if err := r.timedFrom(c.began, r.file.Datasync); err != nil {
 		return r.failed(err)
 	}
-	r.slow.Store(time.Since(c.began) > slowCommit)
 	r.seq, r.head, r.floor = c.seq, c.end, floor
 	r.mu.Lock()
 	defer r.mu.Unlock()
