@@ -22,8 +22,14 @@ const (
 // copyMax is syncCost, unless the journal is too small to hold many such copies.
 func (r *ring) copyMax() int { return int(min(syncCost, r.least/32)) }
 
-// queueMax bounds the memory of all copies that wait for a commit, or for a sync that may never come.
-func (r *ring) queueMax() int64 { return max(r.least/2, r.target.Load()/8) }
+// hasMemoryLocked bounds the copies that wait for a commit. Those whose sync may never come get at most half of that.
+func (j *FS) hasMemoryLocked(cost int, eager bool) bool {
+	r, pending := j.ring, int64(j.copied+cost)
+	if !eager && pending > r.least/4 {
+		return false
+	}
+	return pending+r.queued.Load() <= max(r.least/2, r.target.Load()/8)
+}
 
 // admitsLocked says whether the journal takes a write. eager says that a sync will follow.
 func (j *FS) admitsLocked(n *node, size int, eager bool) bool {
@@ -34,8 +40,7 @@ func (j *FS) admitsLocked(n *node, size int, eager bool) bool {
 	if eager && j.load.light() {
 		most *= 2
 	}
-	fits := int64(j.copied+cost)+j.ring.queued.Load() <= j.ring.queueMax()
-	return n.queued+n.pendingBytes+cost <= most && fits && !j.overtakes(n)
+	return n.queued+n.pendingBytes+cost <= most && j.hasMemoryLocked(cost, eager) && !j.overtakes(n)
 }
 
 // load is a leaky bucket of the appends to all files, whether or not they are copied.

@@ -2,6 +2,7 @@ package journal
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -40,4 +41,21 @@ func TestWhichAppendsAreCopied(t *testing.T) {
 		want("light load again", true, quiet, syncCost)
 		check(t, errors.Join(busy.Close(), quiet.Close(), j.Close()))
 	})
+}
+
+// Quiet files that are never synced, as with flush=os, leave room for the appends of the others.
+func TestUnsyncedFilesLeaveRoom(t *testing.T) {
+	j, err := Open(Options{FS: vfs.NewMem(), Root: root, Path: journalPath, Bytes: leastBytes})
+	check(t, err)
+	for i := range 70 {
+		f := createAppendFile(t, j, fmt.Sprint("unsynced", i), 1000)
+		_, err := f.WriteAt(make([]byte, 500), 0)
+		check(t, errors.Join(err, f.Close()))
+	}
+	durable := createAppendFile(t, j, "durable", 2000)
+	check(t, durable.append(make([]byte, 1000)))
+	if durable.PrepareSync() == nil {
+		t.Error("the append needs a sync of its own")
+	}
+	check(t, errors.Join(durable.Datasync(), durable.Close(), j.Close()))
 }
