@@ -259,6 +259,30 @@ func TestHeartbeatWaitsForABrokerThatIsAway(t *testing.T) {
 	}
 }
 
+// raft sleeps longer after each append that has failed, up to 10 s. So a whole absence has to count as one failure.
+func TestFailedAppendWaitsForABrokerThatIsAway(t *testing.T) {
+	f := newFleet(t)
+	a, b := f.start("1", often), f.start("2", often)
+	ga, gb := answering(f, a), answering(f, b)
+	talk(t, gb, "1")
+	talk(t, ga, "2")
+	b.Close()
+	eventually(t, "broker 2 is gone", func() bool { return a.Gone("2") })
+	request, done := benchRequest(), make(chan error, 1)
+	go func() { done <- ga.AppendEntries("2", "2", request, &raft.AppendEntriesResponse{}) }()
+	eventually(t, "the append waits", func() bool {
+		a.evidenceMu.Lock()
+		defer a.evidenceMu.Unlock()
+		return a.evidence["2"].back != nil
+	})
+	talk(t, answering(f, f.start("2", often)), "1")
+	within(t, "the append", func() {
+		if err := <-done; !errors.Is(err, ErrUnreachable) || request.Entries != nil {
+			t.Errorf("it has kept %d entries, and ended with: %v", len(request.Entries), err)
+		}
+	})
+}
+
 // A candidate is made ready for a leader that hands over to it.
 func TestHandOverToAStuckCandidate(t *testing.T) {
 	f := newFleet(t)

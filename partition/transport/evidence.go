@@ -98,6 +98,27 @@ func (g *Group) awaitBack(peer raft.ServerAddress) error {
 	}
 }
 
+// redial follows a failed append. It connects to a broker that is gone until that is back, for at most AwayMax.
+// hashicorp/raft then counts one failure for all that time. After a dozen, it would sleep for 10 s before each attempt.
+func (g *Group) redial(peer raft.ServerAddress) {
+	for began := g.t.now(); g.t.now()-began < g.t.cfg.AwayMax; {
+		back := g.t.back(peer)
+		if back == nil {
+			return
+		}
+		select {
+		case <-back:
+			return
+		case <-g.closed:
+			return
+		case <-time.After(dialBackoffMax):
+		}
+		if _, err := g.liveConn(peer); err == nil {
+			return
+		}
+	}
+}
+
 // WatchGone calls fn whenever evidence comes up that a broker is gone, and whenever it is refuted, until cancel. fn
 // runs on the transport's goroutines and must not block. Gone is up to date when it is called.
 func (t *Transport) WatchGone(fn func(peer raft.ServerAddress, gone bool)) (cancel func()) {

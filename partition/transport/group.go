@@ -242,6 +242,8 @@ func (g *Group) AppendEntries(
 		return nil
 	}
 	if err != nil {
+		args.Entries = nil // so that they take no memory during the wait
+		g.redial(target)
 		return g.failure("append entries", target, err)
 	}
 	backlogLeft := paced && lastIndex(args) < args.LeaderCommitIndex // a pipeline would not pace it

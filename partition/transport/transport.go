@@ -96,7 +96,7 @@ type Config struct {
 	PingEvery       time.Duration // something is sent on a control connection at least this often: 200 ms
 	SilentAfter     time.Duration // a peer whose control connection brings nothing for so long is gone: 1 s
 	ClaimEvery      time.Duration // between two rounds of claims, which tell followers who leads them: 500 ms
-	AwayMax         time.Duration // a heartbeat to a broker that is gone waits this long for it to come back: 20 s
+	AwayMax         time.Duration // a request to a broker that is gone waits this long for it to come back: 20 s
 
 	// Logger is for connections coming and going; nil means none.
 	Logger hclog.Logger
