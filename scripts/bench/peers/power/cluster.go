@@ -35,7 +35,8 @@ func (o options) withCluster(
 	ctx context.Context, fileSystem string, variant int, test func(context.Context, *cluster, *workload) error,
 ) (err error) {
 	processes, err := procs.NewCluster(procs.Config{Binary: o.binaryBefore(1), Brokers: brokers, Metrics: true,
-		Extra: []string{"--offsets-partitions", "4", "--min-session-timeout", sessionTimeout.String()}})
+		Extra: []string{"--offsets-partitions", "4", "--min-session-timeout", sessionTimeout.String()},
+		Wrap:  o.holdLevel})
 	if err != nil {
 		return err
 	}
@@ -63,6 +64,14 @@ func (o options) withCluster(
 	}
 	defer w.close()
 	return test(ctx, c, w)
+}
+
+// holdLevel leaves the last broker on the earlier binary, because a higher feature level would forbid a rollback.
+func (o options) holdLevel(broker int, argv []string) []string {
+	if o.from != "" && broker == brokers-1 {
+		return append([]string{o.from}, argv[1:]...)
+	}
+	return argv
 }
 
 func (c *cluster) limit(l volume.Limits) {
