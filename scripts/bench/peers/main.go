@@ -61,6 +61,8 @@ const (
 	quickLimit = 15*time.Minute + 30*time.Second
 	// quickWarm is the default of -warm with -parts.
 	quickWarm = 10 * time.Minute
+	// volumesExtra is added to the limit for the parts with volumes.
+	volumesExtra = 40 * time.Minute
 	// quickWaiting is how many messages wait in a quick run.
 	quickWaiting = 200_000
 )
@@ -98,7 +100,7 @@ func main() {
 	flag.BoolVar(&c.quick, "quick", false, "short loads; unless rows or systems are selected, -parts "+quickParts)
 	flag.StringVar(&c.parts, "parts", "",
 		"these parts of the quick form, separated by commas: "+quickParts+","+otherParts)
-	flag.DurationVar(&c.limit, "limit", quickLimit, "time limit of the quick form; by default, volumes and tail add 10m")
+	flag.DurationVar(&c.limit, "limit", quickLimit, "time limit of the quick form; by default, volumes and tail add 40m")
 	flag.IntVar(&c.stored, "stored", storedForRestart, "bytes stored for the rows that consume or restart")
 	flag.StringVar(&c.pgo, "pgo", "", "only write a CPU profile of a mixed workload to this file")
 	flag.StringVar(&c.out, "out", "", "also write the table to this file")
@@ -127,7 +129,7 @@ func (c *config) quickDefaults() {
 	c.idleShards, c.idleOwn, c.settle, c.idleFor = 100, 0, 5*time.Second, 5*time.Second
 	c.waiting, c.warm = quickWaiting, 0
 	if c.usesVolumes() {
-		c.limit += quickWarm
+		c.limit += volumesExtra
 	}
 	if c.parts != "" || !c.queues && c.only+c.without+c.rows == "" {
 		c.parts, c.reps, c.stored, c.warm = quickParts, 3, storedForRestart/2, quickWarm
