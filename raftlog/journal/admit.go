@@ -13,7 +13,7 @@ import "time"
 
 const (
 	// syncCost is how many bytes take a disk as long as a sync of one file. A gp3 volume has one operation for 43 KiB
-	// of its bandwidth, and on a local SSD a sync takes as much CPU as copying about so many bytes.
+	// of its bandwidth.
 	syncCost = 48 << 10
 	// A load is light up to lightRate bytes per second, in bursts of up to lightWindow at that rate.
 	lightRate, lightWindow = 2 << 20, 250 * time.Millisecond
