@@ -29,6 +29,9 @@ type indexEnd struct {
 // updateIndex makes the index file describe a prefix of the active segment. The caller holds adm.
 func (l *Log) updateIndex(seg *segment, prefix cut) (*indexEnd, error) {
 	old := l.takeIndexEnd(seg)
+	if len(prefix.points) == 0 { // a roll has just begun the segment
+		return nil, l.writeIndex(seg, prefix.rec, nil, nil)
+	}
 	if old == nil || old.count < replacedPointsMax {
 		points := l.wholeIndex(seg, prefix.points)
 		_, end := indexEnd{}.extend(points, prefix.rec)

@@ -108,3 +108,20 @@ func TestFailedUpdateIsFollowedByAReplacement(t *testing.T) {
 	mustAdvance(t, l)
 	mustHaveWholeIndex(t, disk, l)
 }
+
+// A roll can come after AdvanceRecoveryPoint has found frames, and before it describes the active segment.
+func TestRecoveryPointOfAnEmptySegment(t *testing.T) {
+	mem := newMem(t)
+	l := openLarge(t, mem)
+	all := fill(t, l, 1, 100)
+	if err := l.Roll(); err != nil {
+		t.Fatal(err)
+	}
+	if end, err := l.updateIndex(l.storedPrefix()); end != nil || err != nil {
+		t.Fatalf("the index ends at %v: %v", end, err)
+	}
+	all = append(all, fill(t, l, 1, 100)...)
+	mustAdvance(t, l)
+	mustHaveWholeIndex(t, mem, l)
+	mustContain(t, openLarge(t, mem.CrashClone(nil)), all)
+}
