@@ -74,21 +74,23 @@ func TestEveryReplicaSearchesItsTerms(t *testing.T) {
 	}
 }
 
+// The index begins after the eviction, because it may keep what it has listed of records that are archived later.
 func TestTermIndexLeavesArchivedRecordsToTheReader(t *testing.T) {
-	c, _ := tieredCluster(t, 1, indexed(16), func(cfg *Config) {
-		cfg.Settings.KeyIndex, cfg.Settings.Terms = false, letters{}
-	})
+	c, _ := tieredCluster(t, 1, indexed(16), func(cfg *Config) { cfg.Settings.KeyIndex = false })
 	c.fillKeys(0, 60)
 	r := c.offload()
+	on := *r.settings.Load()
+	on.Terms = letters{}
+	r.UpdateSettings(on)
 	last := c.mustAppend(keyedBatch(t, record.BuilderOptions{}, "x")).BaseOffset
 	query := TermQuery{From: r.LocalStart(), To: last + 1, Limit: 10, Clauses: [][]uint64{{xxhash.Sum64String("x")}}}
 	c.eventually("an answer for the local log", func() bool {
 		found, end, err := r.SearchTerms(t.Context(), query)
 		return err == nil && end == query.To && slices.Equal(found, []record.Offset{last})
 	})
+	c.eventually("a complete index", func() bool { return r.TermIndexStatus().Ready })
 	query.From = 0
-	c.eventually("no answer for archived records", func() bool {
-		_, end, err := r.SearchTerms(t.Context(), query)
-		return err == nil && end == query.From
-	})
+	if found, end, err := r.SearchTerms(t.Context(), query); err != nil || end != query.From {
+		t.Errorf("archived records have the answer %v, up to offset %d: %v", found, end, err)
+	}
 }
