@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"fmt"
 	"io"
 	"log"
 	"os"
@@ -22,8 +23,8 @@ import (
 )
 
 const (
-	floodProducers, floodPartitions = 4, 100
-	floodLeadIn, floodTime          = 2 * time.Second, 4 * time.Second
+	floodProducers         = 4
+	floodLeadIn, floodTime = 2 * time.Second, 4 * time.Second
 )
 
 var floodValue = make([]byte, 1024)
@@ -35,7 +36,6 @@ type flood func(ctx context.Context, c *cluster, topic string, log io.Writer) er
 // BenchmarkAdaptiveBatching measures the clients other than Java's with and without adaptive batching. Each iteration
 // is one round of both, in alternating order.
 func BenchmarkAdaptiveBatching(b *testing.B) {
-	names := []string{"on", "off"}
 	clusters := []*cluster{startConfig(b, nil, procs.Config{Metrics: true}),
 		startConfig(b, nil, procs.Config{Metrics: true, Extra: []string{"--no-adaptive-batching"}})}
 	python := cache("python", "bin", "python")
@@ -45,25 +45,33 @@ func BenchmarkAdaptiveBatching(b *testing.B) {
 		"kafka-python": floodByProgram(python, "clients/flood.py", "kafka-python"),
 		"kafkajs":      floodByProgram("node", "clients/flood.js"),
 	} {
-		b.Run(name, func(b *testing.B) {
-			sums := map[string]float64{}
-			for round := 0; b.Loop(); round++ {
-				for _, i := range []int{round % 2, 1 - round%2} {
-					for unit, value := range measureFlood(b, clusters[i], f) {
-						sums[names[i]+"-"+unit] += value
-					}
-				}
-			}
-			for unit, sum := range sums {
-				b.ReportMetric(sum/float64(b.N), unit)
-			}
-		})
+		for _, partitions := range []int32{100, 450} {
+			b.Run(fmt.Sprint(name, "/", partitions), func(b *testing.B) { compareFloods(b, clusters, partitions, f) })
+		}
 	}
 }
 
-func measureFlood(b *testing.B, c *cluster, f flood) map[string]float64 {
+// compareFloods takes a cluster with adaptive batching, and one without.
+func compareFloods(b *testing.B, clusters []*cluster, partitions int32, f flood) {
+	names := []string{"on", "off"}
+	sums := map[string]float64{}
+	for round := 0; b.Loop(); round++ {
+		for _, i := range []int{round % 2, 1 - round%2} {
+			rates := measureFlood(b, clusters[i], partitions, f)
+			b.Logf("%s: %.0f records/s", names[i], rates["records/s"])
+			for unit, value := range rates {
+				sums[names[i]+"-"+unit] += value
+			}
+		}
+	}
+	for unit, sum := range sums {
+		b.ReportMetric(sum/float64(b.N), unit)
+	}
+}
+
+func measureFlood(b *testing.B, c *cluster, partitions int32, f flood) map[string]float64 {
 	topic := rand.Text()
-	c.createTopic(b, topic, floodPartitions)
+	c.createTopic(b, topic, partitions)
 	ctx, stop := context.WithCancel(b.Context())
 	defer stop()
 	var producers errgroup.Group
@@ -127,6 +135,7 @@ func floodBySarama(ctx context.Context, c *cluster, topic string, log io.Writer)
 	saramaLog.SetOutput(log)
 	cfg := sarama.NewConfig()
 	cfg.Producer.RequiredAcks, cfg.Producer.Return.Errors = sarama.WaitForAll, false
+	cfg.Producer.Idempotent, cfg.Net.MaxOpenRequests = true, 1 // no other producer is asked to pause
 	p, err := sarama.NewAsyncProducer(c.seeds(), cfg)
 	if err != nil {
 		return err

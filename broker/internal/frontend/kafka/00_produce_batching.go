@@ -11,13 +11,14 @@ import (
 // pausesSince is the first version of Produce whose clients wait for the throttle time themselves (KIP-219).
 const pausesSince = 6
 
-// observeBatches counts a request for adaptive batching, if its response can ask the client for a pause. Some clients
-// send a successful request again if its response has a throttle time, so all its batches must be idempotent.
+// observeBatches counts a request for adaptive batching, if its response can ask the client for a pause. Of Kafka's
+// clients, only Java's gains from one. Some clients that could take its name send a successful request again if its
+// response has a throttle time, so all batches must be idempotent.
 func (c *conn) observeBatches(req *kmsg.ProduceRequest, a *answer) {
-	if req.Acks == 0 || req.Version < pausesSince {
+	if req.Acks == 0 || req.Version < pausesSince || c.client().Software != javaClient {
 		return
 	}
-	observed := batching.Request{ReservesBatches: c.client().Software == javaClient}
+	observed := batching.Request{ReservesBatches: true}
 	for i := range req.Topics {
 		for _, p := range req.Topics[i].Partitions {
 			if h, err := record.ParseHeader(p.Records); err != nil || !h.Idempotent() {

@@ -15,14 +15,16 @@ import (
 func TestResponseAsksForAPause(t *testing.T) {
 	idempotent := recordtest.Strings([]string{"a"}, recordtest.Producer(7, 0, 0))
 	for _, test := range []struct {
-		version int16
-		last    []byte // of the request's batches
-		pause   int32
-	}{{5, idempotent, 0}, {6, idempotent, 200}, {13, idempotent, 200}, {13, batch(t, "a"), 0}} {
+		software string
+		version  int16
+		last     []byte // of the request's batches
+		pause    int32
+	}{{javaClient, 5, idempotent, 0}, {javaClient, 6, idempotent, 200}, {javaClient, 13, idempotent, 200},
+		{javaClient, 13, batch(t, "a"), 0}, {"kgo", 13, idempotent, 0}} {
 		version, want := test.version, []int32{test.pause, 0, 0}
 		synctest.Test(t, func(t *testing.T) {
 			policy := &batching.Policy{Load: func() float64 { return 1 }, Paused: func(time.Duration) {}}
-			c := &conn{batching: policy.NewController()}
+			c := &conn{batching: policy.NewController(), about: Client{Software: test.software}}
 			req := produceRequest(version, -1, 0, idempotent)
 			req.Topics[0].Partitions = slices.Repeat(req.Topics[0].Partitions, 30)
 			req.Topics[0].Partitions[29].Records = test.last
