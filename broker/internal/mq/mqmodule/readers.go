@@ -106,7 +106,7 @@ func (*Module) AlterReader(_ context.Context, c module.ReaderChange) error {
 
 // DeadLetterTopics implements module.DeadLetterRouter. It returns the durable queues that are bound to a dead-letter
 // exchange, directly or through other exchanges. If all dead letters have one routing key, only the bindings of a
-// direct exchange with that key count.
+// direct exchange with that key count. Retry loops are left out.
 func (m *Module) DeadLetterTopics(ctx context.Context) (map[string]bool, error) {
 	if m.host.Route.Metadata.Latest().Topic(mq.RegistryTopic) == nil {
 		return nil, nil
@@ -116,59 +116,4 @@ func (m *Module) DeadLetterTopics(ctx context.Context) (map[string]bool, error) 
 		return nil, err
 	}
 	return deadLetterTopics(&d), nil
-}
-
-// deadLetterRoute is an exchange that gets dead letters. Unless keyed is set, they keep their own routing keys.
-type deadLetterRoute struct {
-	exchange mq.Name
-	key      string
-	keyed    bool
-}
-
-func deadLetterTopics(d *mq.Definitions) map[string]bool {
-	bindings, direct := map[mq.Name][]mq.Binding{}, map[mq.Name]bool{}
-	for _, b := range d.Bindings {
-		source := mq.Name{VHost: b.VHost, Name: b.Source}
-		bindings[source] = append(bindings[source], b)
-	}
-	for _, x := range d.Exchanges {
-		direct[x.Name] = x.Type == "direct"
-	}
-	topics, seen := map[string]bool{}, map[deadLetterRoute]bool{}
-	for todo := deadLetterRoutes(d.Queues); len(todo) > 0; todo = todo[1:] {
-		r := todo[0]
-		if seen[r] {
-			continue
-		}
-		seen[r] = true
-		if r.exchange.Name == "" && r.keyed {
-			topics[mq.Name{VHost: r.exchange.VHost, Name: r.key}.Topic()] = true
-		}
-		for _, b := range bindings[r.exchange] {
-			to := mq.Name{VHost: b.VHost, Name: b.Destination}
-			switch {
-			case r.keyed && direct[r.exchange] && b.Key != r.key:
-			case b.ToExchange:
-				todo = append(todo, deadLetterRoute{to, r.key, r.keyed})
-			default:
-				topics[to.Topic()] = true
-			}
-		}
-	}
-	return topics
-}
-
-func deadLetterRoutes(queues []mq.Queue) (routes []deadLetterRoute) {
-	for i := range queues {
-		s := &queues[i].Settings
-		if s.DeadLetterExchange == nil {
-			continue
-		}
-		r := deadLetterRoute{exchange: mq.Name{VHost: queues[i].Name.VHost, Name: *s.DeadLetterExchange}}
-		if s.DeadLetterKey != nil {
-			r.key, r.keyed = *s.DeadLetterKey, true
-		}
-		routes = append(routes, r)
-	}
-	return routes
 }
