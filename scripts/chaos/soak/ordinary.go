@@ -2,7 +2,8 @@ package main
 
 // The ordinary run has only well-behaved applications with default settings, and only everyday events. It records each
 // harm to an application as an incident, and fails on any incident that no rule covers. Three tables define the run:
-// applications in this file, schedule in ordinary_events.go, and the rules in ordinary_rules.go.
+// applications in this file, schedule in ordinary_events.go, and the rules in ordinary_rules.go. The run also
+// fails if the status reports one of these applications.
 
 import (
 	"context"
@@ -104,6 +105,8 @@ func (s *soak) playOrdinary(ctx context.Context, o options) error {
 	if err := s.settle(ctx); err != nil {
 		return fmt.Errorf("before the first event: %w", err)
 	}
+	falseAlarms := s.watchFindings(ctx)
+	defer falseAlarms()
 	periods := []period{{event{name: "start"}, span{s.began, time.Now()}}}
 	endPeriod := func(e event) { periods = append(periods, period{e, span{periods[len(periods)-1].to, time.Now()}}) }
 	for _, e := range schedule {
@@ -119,6 +122,7 @@ func (s *soak) playOrdinary(ctx context.Context, o options) error {
 		endPeriod(e)
 	}
 	s.logf("final checks")
+	alarms := falseAlarms()
 	err := s.finishApplications(ctx, "")
 	endPeriod(event{name: "end"})
 	if err == nil && slices.Contains(o.events, crash.name) {
@@ -133,7 +137,7 @@ func (s *soak) playOrdinary(ctx context.Context, o options) error {
 		s.outcome[w.name] = w.assess(periods)
 	}
 	s.outcome.printFindings(os.Stdout)
-	return errors.Join(err, printTotals(os.Stdout, s.outcome), s.outcome.check())
+	return errors.Join(err, alarms, printTotals(os.Stdout, s.outcome), s.outcome.check())
 }
 
 // startApplications starts those of one event, or with an empty name those that run all the time.
