@@ -382,7 +382,7 @@ test-console: build ## Test the web console in Chromium, if installed
 	cd scripts/conformance/console && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 15m -v . $(ARGS)
 
 test-monitoring: build ## Test the alerts and the dashboard with a real Prometheus that watches a cluster (needs prometheus and promtool)
-	FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 10m -v ./scripts/deploy/monitoring
+	FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 10m -v ./scripts/deploy/monitoring ./broker/internal/admin/overview
 
 test-object-store: build ## Test against SeaweedFS, MinIO and emulators of Azure and Google behind a fault-injecting proxy (installs what is missing)
 	./scripts/conformance/kafka/setup

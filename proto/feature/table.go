@@ -273,6 +273,9 @@ const (
 	// HeldMessages: memory bounds the messages that AMQP and JMS consumers hold. An older leader would adopt only the
 	// first 125,000 of their locks, and leave the others locked.
 	HeldMessages Level = 13
+
+	// ReaderStalls: brokers ask each other for the queues and subscriptions that make no progress.
+	ReaderStalls Level = 13
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.

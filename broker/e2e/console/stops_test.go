@@ -48,11 +48,11 @@ func testDeadLettersInOverview(s suite) {
 	s.c.CreateTopic("stops-dead", 1, 1, "queue", "true")
 	s.c.CreateTopic("stops-jobs", 1, 1, "queue", "true", "queue.dead.letter.topic", "stops-dead")
 	s.deadLetter(api.QueueRef{Queue: "stops-jobs"}, 5)
-	const what = "Dead-letter queue stops-dead holds 5 messages, and has grown recently."
-	s.root().shows("/", "state bad", what)
+	const what = "Dead-letter queue stops-dead holds 5 messages."
+	s.root().shows("/", ">notice<", what)
 	s.c.Eventually("the same in the status", func() error {
 		list, err := s.admin.Concerns(s.Context())
-		if !slices.ContainsFunc(list, func(c client.Concern) bool { return c.Urgent && c.What == what }) {
+		if !slices.ContainsFunc(list, func(c client.Concern) bool { return !c.Urgent && c.What == what }) {
 			return fmt.Errorf("got %+v, %v", list, err)
 		}
 		return nil

@@ -77,6 +77,8 @@ type Entry struct {
 	// Backlog is an upper bound, or Unknown.
 	Backlog int64
 	Stops   Stops
+	// Stall is set only in Concerns.Stalled.
+	Stall Stall
 }
 
 // Directory has readers of several topics.

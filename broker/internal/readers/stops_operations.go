@@ -31,6 +31,8 @@ type Concerns struct {
 	Paused Directory
 	// DeadLetters has the dead-letter queues with messages of which none is in flight, beginning with the largest.
 	DeadLetters Directory
+	// Stalled has the readers whose messages wait in vain. Those with messages in flight come first.
+	Stalled Directory
 }
 
 // StopsOf returns the entries of queues and subscriptions for b's caller.
@@ -58,6 +60,7 @@ func (r *StopsRequest) Translate(t *tenancy.Translator) { (*QueueRefs)(r).Transl
 func (c *Concerns) Translate(t *tenancy.Translator) {
 	c.Paused.Translate(t)
 	c.DeadLetters.Translate(t)
+	c.Stalled.Translate(t)
 }
 
 func hideStops(g ops.Guard) {
@@ -72,7 +75,7 @@ func hideStops(g ops.Guard) {
 
 func hideConcerns(g ops.Guard) {
 	c := g.Result.(*Concerns)
-	for _, d := range []*Directory{&c.Paused, &c.DeadLetters} {
+	for _, d := range []*Directory{&c.Paused, &c.DeadLetters, &c.Stalled} {
 		d.Entries = slices.DeleteFunc(d.Entries, func(e Entry) bool { return tenancy.Of(e.Topic) != g.Tenant() })
 		d.hide(g)
 	}

@@ -114,7 +114,13 @@ groups:
           summary: "{{ $labels.instance }} has not completed a scrub for a week"
           runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillachecklate
       - alert: FlotillaGroupBehind
-        expr: max by (job, consumergroup, topic) (flotilla_consumergroup_lag_seconds) > 600
+        # A group that catches up is left out, and so is a job whose lag has been longer in the last two hours.
+        expr: >-
+          max by (job, consumergroup, topic) (flotilla_consumergroup_lag_seconds) > 600
+          unless max by (job, consumergroup, topic) (flotilla_consumergroup_lag)
+          < 0.99 * max by (job, consumergroup, topic) (flotilla_consumergroup_lag offset 5m)
+          unless max by (job, consumergroup, topic) (flotilla_consumergroup_lag_seconds)
+          < 0.95 * max by (job, consumergroup, topic) (max_over_time(flotilla_consumergroup_lag_seconds[2h] offset 10m))
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -127,9 +133,11 @@ groups:
           summary: "{{ $labels.instance }} has no room for more {{ $labels.kind }}: remove unused ones, as 'flotilla cluster status' says"
           runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillastoredstatefull
       - alert: FlotillaBacklogOld
-        # A table's backlog waits for the next commit, and on a mirror for the promotion.
+        # A backlog that keeps shrinking is left out. A table's waits for the next commit, and on a mirror for the promotion.
         expr: >-
           max by (job, topic, kind, reader) (flotilla_reader_backlog_age_seconds{kind!~"dead-letter-queue|iceberg-table"}) > 3600
+          unless max by (job, topic, kind, reader) (flotilla_reader_backlog_messages)
+          < min by (job, topic, kind, reader) (min_over_time(flotilla_reader_backlog_messages[30m] offset 10m))
           or (
           max by (job, topic, kind, reader) (flotilla_reader_backlog_age_seconds{kind="iceberg-table"})
           > on (job, topic) group_left () (3600 + max by (job, topic) (flotilla_table_commit_interval_seconds))
@@ -141,17 +149,23 @@ groups:
           summary: "{{ $labels.kind }} {{ $labels.reader }} of topic {{ $labels.topic }} has a message that is {{ $value | humanizeDuration }} old"
           runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillabacklogold
       - alert: FlotillaBacklogGrowing
+        # A job whose backlog has been larger in the last two hours is left out.
         expr: >-
           max by (job, topic, kind, reader) (flotilla_reader_backlog_messages{kind!~"dead-letter-queue|iceberg-table"})
           > 1000 + max by (job, topic, kind, reader) (flotilla_reader_backlog_messages offset 10m)
+          unless max by (job, topic, kind, reader) (flotilla_reader_backlog_messages)
+          < max by (job, topic, kind, reader) (max_over_time(flotilla_reader_backlog_messages[2h] offset 10m))
         for: 20m
         labels: {severity: warning}
         annotations:
           summary: "the backlog of {{ $labels.kind }} {{ $labels.reader }} of topic {{ $labels.topic }} has grown to {{ $value }} messages"
           runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillabackloggrowing
       - alert: FlotillaDeadLetters
-        expr: max by (job, topic) (flotilla_reader_backlog_messages{kind="dead-letter-queue"}) > 0
-        for: 5m
+        # A queue whose workers take the dead letters has only young ones.
+        expr: >-
+          max by (job, topic) (flotilla_reader_backlog_messages{kind="dead-letter-queue"}) > 0
+          unless max by (job, topic) (flotilla_reader_backlog_age_seconds{kind="dead-letter-queue"}) < 240
+        for: 1m
         labels: {severity: warning}
         annotations:
           summary: "dead-letter queue {{ $labels.topic }} holds {{ $value }} messages"

@@ -66,7 +66,7 @@ func pageOfConcern(e readers.Entry) string {
 		return ""
 	case e.Kind == readers.ConsumerGroup:
 		return link("/group", "name", e.Name)
-	case e.Stops == 0:
+	case e.Stops == 0 && e.Kind == readers.Queue:
 		return link("/queue", "name", e.Topic)
 	}
 	return readerLink(e.Topic, e.Kind, e.Name)

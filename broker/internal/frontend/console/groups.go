@@ -137,6 +137,7 @@ func groupPage(q *request) (any, string, error) {
 	}
 	stuck, blocked := map[string]*trouble{}, blockersOf(q, d.Offsets)
 	v.Stuck = blocked.troubles(d.Offsets)
+	quietMembers := overview.StuckMembers(&d, series, time.Now())
 	for _, o := range d.Offsets {
 		v.Lag, v.Time = overview.Add(v.Lag, o.Lag), overview.Larger(v.Time, o.LagTime.Truncate(time.Millisecond))
 		m := byMember[o.MemberID]
@@ -144,8 +145,8 @@ func groupPage(q *request) (any, string, error) {
 			continue
 		}
 		m.Lag, m.Time = overview.Add(m.Lag, o.Lag), overview.Larger(m.Time, o.LagTime)
-		quiet := overview.QuietFor(&m.GroupMember, &o, time.Now())
-		if _, waits := blocked.at(&o); waits || quiet < overview.StuckAfter {
+		quiet := quietMembers[m.MemberID]
+		if _, waits := blocked.at(&o); waits || quiet == 0 || o.LagTime < quiet {
 			continue
 		}
 		t := stuck[m.MemberID]

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/readers"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -23,9 +24,9 @@ const (
 
 // recentConcerns is the last result for all tenants.
 type recentConcerns struct {
-	mu                  sync.Mutex
-	at                  time.Time
-	paused, deadLetters []readers.Entry
+	mu                           sync.Mutex
+	at                           time.Time
+	paused, deadLetters, stalled []readers.Entry
 }
 
 // ListConcerns implements readers.Operations.
@@ -38,11 +39,26 @@ func (m *Service) ListConcerns(ctx context.Context, _ readers.ConcernsRequest) (
 	defer c.mu.Unlock()
 	if time.Since(c.at) > concernsLast {
 		c.paused = m.entriesOf(s, pausedReaders(s))
-		c.deadLetters = m.idleDeadLetters(context.WithoutCancel(ctx), s)
+		c.deadLetters, c.stalled = m.waitingReaders(context.WithoutCancel(ctx), s)
 		c.at = time.Now()
 	}
 	out.Paused.Entries, out.DeadLetters.Entries = slices.Clone(c.paused), slices.Clone(c.deadLetters)
+	out.Stalled.Entries = slices.Clone(c.stalled)
 	return out, nil
+}
+
+// waitingReaders lists a stalled dead-letter queue only once.
+func (m *Service) waitingReaders(ctx context.Context, s *metadata.State) (deadLetters, stalled []readers.Entry) {
+	var wg panics.WaitGroup
+	wg.Go(func() { stalled = m.stalledReaders(ctx, s) })
+	wg.Go(func() { deadLetters = m.idleDeadLetters(ctx, s) })
+	wg.Wait()
+	listed := map[string]bool{}
+	for _, e := range deadLetters {
+		listed[e.Topic] = true
+	}
+	stalled = slices.DeleteFunc(stalled, func(e readers.Entry) bool { return e.Kind == readers.Queue && listed[e.Topic] })
+	return deadLetters, stalled
 }
 
 func pausedReaders(s *metadata.State) (refs []ref) {
@@ -84,7 +100,7 @@ func (m *Service) idleDeadLetters(ctx context.Context, s *metadata.State) (entri
 	ctx, cancel = context.WithTimeout(ctx, concernsWait)
 	defer cancel()
 	for r, found := range m.survey.measure(ctx, topics, refs, question{LocalOnly: true}).measures {
-		if found.Backlog > 0 && found.InFlight == 0 {
+		if found.unattended() {
 			entries = append(entries,
 				readers.Entry{Topic: r.Topic, Kind: readers.Queue, Name: r.Topic, Backlog: found.Backlog})
 		}
@@ -93,4 +109,10 @@ func (m *Service) idleDeadLetters(ctx context.Context, s *metadata.State) (entri
 		return cmp.Or(cmp.Compare(b.Backlog, a.Backlog), cmp.Compare(a.Topic, b.Topic))
 	})
 	return entries
+}
+
+// unattended is false for a queue whose workers have just finished their messages. Such a queue often gets its work as
+// the dead letters of another, which delays them.
+func (m *measure) unattended() bool {
+	return m.Backlog > 0 && m.InFlight == 0 && m.Rates.Deliveries().PerSecond == 0
 }

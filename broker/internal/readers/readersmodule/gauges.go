@@ -36,13 +36,16 @@ type gauges struct {
 	asked   atomic.Pointer[time.Time] // the last scrape or request for a history
 	last    atomic.Pointer[surveyed]
 
-	routed map[string]bool // the last result of router; only run uses it
+	// Only run uses these.
+	routed map[string]bool // the last result of router
+	paces  map[ref]*readers.Pace
 }
 
 // surveyed is the result of one survey.
 type surveyed struct {
 	metrics.Backlogs
 	samples map[metrics.ReaderKey]metrics.ReaderSample
+	stalls  []stalled
 }
 
 // samples returns a copy of the last samples, without the topics that another broker has taken over since.
@@ -154,6 +157,7 @@ func (g *gauges) measure(ctx context.Context, attended bool) *surveyed {
 		}
 	}
 	if len(topics) == 0 || s.Level < feature.Readers {
+		g.paces = nil
 		return out
 	}
 	var refs []ref
@@ -161,7 +165,9 @@ func (g *gauges) measure(ctx context.Context, attended bool) *surveyed {
 	if attended && len(refs) > 0 {
 		g.findDeadLetterRoutes(ctx)
 	}
-	for r, m := range g.survey.measure(ctx, topics, refs, question{LocalOnly: !attended}).measures {
+	measures := g.survey.measure(ctx, topics, refs, question{LocalOnly: !attended}).measures
+	out.stalls = g.observe(measures, time.Now())
+	for r, m := range measures {
 		kind, name := r.identify(s)
 		if attended {
 			out.Readers = append(out.Readers, metrics.Backlog{Topic: r.Topic, Kind: g.label(s, r.Topic, kind), Reader: name,

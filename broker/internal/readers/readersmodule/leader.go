@@ -170,7 +170,7 @@ func (s *survey) measureIn(ctx context.Context, p led, sums []measure, q *questi
 		if err != nil {
 			return err
 		}
-		part := measure{Backlog: backlogOf(c), InFlight: int64(c.Locked)}
+		part := measure{Backlog: backlogOf(c), InFlight: int64(c.Locked), Ready: int64(c.Ready)}
 		if !sums[i].Cursor {
 			part.Rates = p.queue.Rates(sums[i].Name)
 		}

@@ -12,6 +12,7 @@
 //	history.go, watches.go  the last hour of each reader
 //	directory.go            the readers of many topics at once
 //	stops.go, concerns.go   why a reader gets no messages, and which readers need attention
+//	stalls.go               the readers that make no progress
 //	trace.go                where one message is, with *_trace.go, transactions.go and deadletters.go
 package readersmodule
 
@@ -21,6 +22,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/route"
 )
 
 // Module implements module.Module.
@@ -56,6 +58,7 @@ func (m *Module) Open(h *module.Host) {
 func (m *Module) Start() {
 	m.survey.serve()
 	m.history.serve()
+	methodStalls.Handle(m.host.Route.Peers, route.Coded(m.host.Route, m.gauges.onStalls))
 	m.service.serveTraces()
 	m.host.RunWhenReady("backlog gauges", m.gauges.run)
 	m.host.RunWhenReady("watched readers", m.history.watches.run)

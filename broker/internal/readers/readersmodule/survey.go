@@ -78,6 +78,7 @@ type measure struct {
 	Backlog, InFlight, AgeMs int64
 	Positions                []position
 	Rates                    rate.Readings
+	Ready                    int64 // 0 from a broker without feature.ReaderStalls
 }
 
 type position struct {
@@ -115,6 +116,7 @@ func answerFields(f *calls.Fields, a *answer) {
 			calls.Int(f, &p.Offset)
 		})
 		calls.Readings(f, &m.Rates)
+		calls.Int(f, &m.Ready)
 	})
 	calls.List(f, &a.Topics, func(f *calls.Fields, o *outcome) {
 		calls.String(f, &o.Topic)
@@ -157,6 +159,7 @@ func (f *findings) add(a *answer) {
 func (m *measure) add(part *measure) {
 	m.Backlog += part.Backlog
 	m.InFlight += part.InFlight
+	m.Ready += part.Ready
 	m.Rates = m.Rates.Plus(part.Rates)
 	m.AgeMs = older(m.AgeMs, part.AgeMs)
 	m.Positions = append(m.Positions, part.Positions...)

@@ -1,0 +1,96 @@
+package readersmodule
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/calls"
+	"github.com/flotilla-log/flotilla/broker/internal/base/peercall"
+	"github.com/flotilla-log/flotilla/broker/internal/peers"
+	"github.com/flotilla-log/flotilla/broker/internal/readers"
+	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/broker/rate"
+	"github.com/flotilla-log/flotilla/proto/feature"
+)
+
+// The survey of the gauges also follows the pace of each reader that it measures. So a broker knows its stalled readers
+// from memory, and has at most readers.ListMax paces.
+
+// methodStalls needs feature.ReaderStalls.
+var methodStalls = calls.Method[struct{}, []stalled]{Number: peercall.ReadersStalls,
+	Request: func(*calls.Fields, *struct{}) {},
+	Response: func(f *calls.Fields, list *[]stalled) {
+		calls.List(f, list, func(f *calls.Fields, s *stalled) {
+			refFields(f, &s.ref)
+			calls.Int(f, &s.Backlog)
+			calls.Int(f, &s.For)
+			calls.Int(f, &s.InFlight)
+			calls.Bool(f, &s.Grows)
+		})
+	}}
+
+type stalled struct {
+	ref
+	readers.Stall
+	Backlog int64
+}
+
+// observe returns the stalled readers of a survey, and forgets the paces of the readers that it lacks.
+func (g *gauges) observe(measures map[ref]*measure, at time.Time) (found []stalled) {
+	paces := make(map[ref]*readers.Pace, len(measures))
+	for r, m := range measures {
+		pace := cmp.Or(g.paces[r], new(readers.Pace))
+		paces[r] = pace
+		pace.Observe(m.observation(at))
+		if stall, ok := pace.Stall(); ok {
+			found = append(found, stalled{r, stall, m.Backlog})
+		}
+	}
+	g.paces = paces
+	return found
+}
+
+func (m *measure) observation(at time.Time) readers.Observation {
+	o := readers.Observation{At: at, Backlog: m.Backlog, Ready: m.Ready, InFlight: m.InFlight, AgeMs: m.AgeMs,
+		Delivered: m.Rates.Deliveries().Total,
+		Finished:  m.Rates.Of(rate.Acknowledged, rate.DeliveredNoAck, rate.GotNoAck).Total}
+	if m.Cursor {
+		o.Delivered, o.Finished = readers.Unknown, readers.Unknown
+	}
+	return o
+}
+
+// onStalls leaves out the topics that another broker has taken over since the survey.
+func (g *gauges) onStalls(context.Context, struct{}) ([]stalled, error) {
+	last := g.last.Load()
+	if last == nil {
+		return nil, nil
+	}
+	return slices.DeleteFunc(slices.Clone(last.stalls), func(s stalled) bool { return !g.reportsOn(s.Topic) }), nil
+}
+
+// stalledReaders leaves out the readers that a state stops, and those of brokers that do not answer. The cluster's
+// status has these causes.
+func (m *Service) stalledReaders(ctx context.Context, s *metadata.State) (entries []readers.Entry) {
+	if s.Level < feature.ReaderStalls {
+		return nil
+	}
+	brokers := peers.Select(s, func(id api.BrokerID) bool { return id == m.route.ID || m.host.Reachable(id) })
+	for _, a := range peers.AskAll(ctx, m.route.Peers, methodStalls, brokers, concernsWait, struct{}{}) {
+		for _, found := range a.Response {
+			for _, e := range m.entriesOf(s, []ref{found.ref}) {
+				e.Backlog, e.Stall = found.Backlog, found.Stall
+				entries = append(entries, e)
+			}
+		}
+	}
+	entries = slices.DeleteFunc(entries, func(e readers.Entry) bool { return e.Stops != 0 })
+	slices.SortFunc(entries, func(a, b readers.Entry) int {
+		return cmp.Or(cmp.Compare(min(b.Stall.InFlight, 1), min(a.Stall.InFlight, 1)), cmp.Compare(b.Backlog, a.Backlog),
+			cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Name, b.Name))
+	})
+	return entries
+}
