@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -30,6 +31,7 @@ type Client struct {
 
 	explainer explainer
 	lookups   lookupOutcome
+	reached   atomic.Bool // a call has succeeded
 
 	keyProducers sync.Map // *keyProducers by TopicPartition
 
@@ -193,6 +195,9 @@ func (c *Client) callOne(ctx context.Context, op, addr string, fn func(context.C
 	attempt, cancel := context.WithTimeout(ctx, c.cfg.requestTimeout/3)
 	defer cancel()
 	err = toError(ctx, op, fn(attempt, cn))
+	if err == nil {
+		c.reached.Store(true)
+	}
 	if code := CodeOf(err); ctx.Err() == nil && (code == CodeUnavailable || code == CodeRequestTimedOut) {
 		c.pool.doubt(addr)
 	}

@@ -80,6 +80,16 @@ func (k *Consumer) pollError(err error, topics func() []string) error {
 	return withReason(err, noSuchTopic(names[0]))
 }
 
+// consumeError returns the result of Consume after ctx has ended. It is nil, unless a deadline has passed at a port
+// where the client cannot work. A missing topic is no error, because programs call Consume again until it exists.
+func (c *Client) consumeError(ctx context.Context) error {
+	reason := c.lookups.misconfiguration()
+	if reason == nil || !errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return nil
+	}
+	return withReason(ctx.Err(), reason)
+}
+
 // unreadTopics returns the topic of each assigned partition, or none if a broker has answered a fetch of any.
 func (k *Consumer) unreadTopics() (topics []string) {
 	k.mu.Lock()

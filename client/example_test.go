@@ -7,6 +7,7 @@ import (
 	"log"
 	"os"
 	"os/signal"
+	"syscall"
 	"time"
 
 	"github.com/flotilla-log/flotilla/client"
@@ -35,9 +36,9 @@ func Example() {
 	}
 }
 
-// ExampleGroupConsumer handles records until Ctrl-C or a failure. The next run begins at the first unfinished record.
+// ExampleGroupConsumer handles records until a signal or a failure. The next run begins at the first unfinished record.
 func ExampleGroupConsumer() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	c, err := client.New([]string{"localhost:7070"})
 	if err != nil {
@@ -84,7 +85,9 @@ func ExampleProducer_ProduceAsync() {
 
 // ExampleTransaction copies a topic: each record once, whatever fails in between.
 func ExampleTransaction() {
-	ctx := context.Background()
+	running, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	ctx := context.WithoutCancel(running) // a signal lets the transaction finish, and the consumer leave its group
 	c, err := client.New([]string{"localhost:7070"})
 	if err != nil {
 		log.Fatal(err)
@@ -101,7 +104,10 @@ func ExampleTransaction() {
 	}
 	defer producer.Close(ctx)
 	for {
-		records, err := consumer.Poll(ctx)
+		records, err := consumer.Poll(running)
+		if errors.Is(err, context.Canceled) {
+			return
+		}
 		if err != nil {
 			log.Fatal(err)
 		}
@@ -180,8 +186,8 @@ func ExampleConsumer() {
 
 // ExampleGroupConsumer_Poll works on batches, and commits after each.
 func ExampleGroupConsumer_Poll() {
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
 	c, err := client.New([]string{"localhost:7070"})
 	if err != nil {
 		log.Fatal(err)
@@ -208,7 +214,7 @@ func ExampleGroupConsumer_Poll() {
 		for _, r := range records {
 			fmt.Printf("%s\n", r.Value)
 		}
-		if err := g.Commit(ctx); err != nil {
+		if err := g.Commit(context.WithoutCancel(ctx)); err != nil {
 			log.Print(err) // will be committed with the next ones
 		}
 	}

@@ -30,6 +30,9 @@ func (c *currentRecord) in(tp TopicPartition) bool { return c.active && c.tp == 
 // handler, or an error of Poll that is not retriable, ends Consume and is returned. A panic reaches the caller. The
 // record that has failed is delivered again: by the next call, or to the partition's next owner.
 //
+// Consume waits for a topic that does not exist and for brokers that are down, and says why as WithOnWait describes. If
+// a deadline passes and the client has only ever been refused, as at a Kafka port, Consume returns that reason.
+//
 // Consume commits at the interval of WithAutoCommit, or after every record if that is 0. It also commits before it
 // gives up a partition, and before it returns or panics. These commits outlast ctx by up to the request timeout, and a
 // failure of the last one is returned.
@@ -55,7 +58,8 @@ func (g *GroupConsumer) Consume(ctx context.Context, handle func(context.Context
 	interrupted := errors.Is(err, running.Err()) || errors.Is(err, context.Cause(running)) || errors.Is(err, ErrClosed)
 	switch {
 	case interrupted && ctx.Err() != nil:
-		return nil
+		g.checkTopics() // a short call may end before the first heartbeat has explained a missing topic
+		return g.client.consumeError(ctx)
 	case interrupted && g.ctx.Err() != nil:
 		return ErrClosed
 	}

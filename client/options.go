@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"time"
 
@@ -15,9 +16,17 @@ import (
 // Option configures a Client.
 type Option func(*config)
 
+// logger is what the loggers of hclog and slog have in common.
+type logger interface {
+	Debug(msg string, args ...any)
+	Info(msg string, args ...any)
+	Warn(msg string, args ...any)
+}
+
 type config struct {
 	clientID       string
-	logger         hclog.Logger
+	logger         logger
+	hasLogger      bool                             // an option has set logger
 	onWait         func(error)                      // nil: the logger
 	tracing        *tracing                         // nil: none
 	tls            credentials.TransportCredentials // nil: plain TCP
@@ -96,11 +105,20 @@ func (c *config) loginOption(secret credentials.PerRPCCredentials) grpc.DialOpti
 // WithClientID names the program to the brokers' operators. Default "flotilla-go".
 func WithClientID(id string) Option { return func(c *config) { c.clientID = id } }
 
-// WithLogger lets the client say what it does. Default: it is silent.
+// WithLogger is WithSlog for a logger of hclog.
 func WithLogger(l hclog.Logger) Option {
 	return func(c *config) {
 		if l != nil {
-			c.logger = l
+			c.logger, c.hasLogger = l, true
+		}
+	}
+}
+
+// WithSlog lets the client say what it does. Default: it is silent, except as WithOnWait describes.
+func WithSlog(l *slog.Logger) Option {
+	return func(c *config) {
+		if l != nil {
+			c.logger, c.hasLogger = l, true
 		}
 	}
 }

@@ -2,6 +2,7 @@ package client
 
 import (
 	"errors"
+	"log/slog"
 	"sync"
 	"time"
 )
@@ -15,7 +16,9 @@ const (
 
 // WithOnWait calls f with the error that keeps a consumer, a worker or a request waiting, once its retries have failed
 // for 2 s, and then at most every 10 s. The retries go on. f must return quickly, and must not call the client.
-// Default: the error is logged as a warning.
+//
+// Default: the error is logged as a warning. A client without a logger warns slog.Default, and only of what may be a
+// mistake in the program's settings: a topic or queue that does not exist, or brokers that it has never reached.
 func WithOnWait(f func(error)) Option { return func(c *config) { c.onWait = f } }
 
 // explainer paces the explanations of a client.
@@ -29,17 +32,37 @@ func (c *Client) explainWait(since time.Time, err error) {
 	if err == nil || time.Since(since) < explainAfter {
 		return
 	}
+	report := c.reporterOf(err)
+	if report == nil {
+		return
+	}
 	c.explainer.mu.Lock()
 	defer c.explainer.mu.Unlock()
 	if time.Since(c.explainer.last) < explainEvery {
 		return
 	}
 	c.explainer.last = time.Now()
-	if c.cfg.onWait != nil {
-		c.cfg.onWait(err)
-		return
+	report(err)
+}
+
+// reporterOf returns the function that reports the reason for a wait, or nil if the client keeps it to itself.
+func (c *Client) reporterOf(reason error) func(error) {
+	switch {
+	case c.cfg.onWait != nil:
+		return c.cfg.onWait
+	case c.cfg.hasLogger:
+		return func(err error) { c.cfg.logger.Warn("waiting; will retry", "error", err) }
+	case c.mayBeMistake(reason):
+		return func(err error) { slog.Warn("flotilla: waiting; will retry", "error", err) }
 	}
-	c.cfg.logger.Warn("waiting; will retry", "error", err)
+	return nil
+}
+
+// mayBeMistake reports whether a wrong name or address would cause an error. The client retries all the same, because a
+// topic that is created later and a broker that starts later cause it too.
+func (c *Client) mayBeMistake(err error) bool {
+	neverReached := errors.Is(err, CodeUnavailable) && !c.reached.Load()
+	return neverReached || errors.Is(err, CodeUnknownTopicOrPartition)
 }
 
 // explainFetch is explainWait for a partition of a consumer. A broker may have waited for its object store before it

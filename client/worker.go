@@ -62,7 +62,8 @@ func RetryAfter(delay time.Duration, reason error) error {
 
 // Work receives messages and calls handle for each, several at the same time, until ctx ends. Then it takes no more,
 // waits for the handlers, and returns nil. It follows the cluster through restarts and failures by itself, and fails
-// only if that is of no use, as when this client may not read the queue. It waits for a queue that does not exist.
+// only if that is of no use, as when this client may not read the queue. It waits for a queue that does not exist,
+// and says so as WithOnWait describes.
 //
 // A message is worked on again if its outcome could not be told to the cluster. So it is done at least once; what must
 // not happen twice, the handler has to recognise, by the message's partition and offset.
