@@ -24,7 +24,8 @@ func (b *Broker) listen(ctx context.Context) error {
 			b.log.Warn(l.protocol.Title+" are not served: choose another --"+l.protocol.AddrOption(), "error", err)
 			continue
 		} else if err != nil {
-			return fmt.Errorf("listening for %s clients, listener %s: %w", l.protocol.Title, l.name, err)
+			name := server.ListenerLabel(l.name)
+			return fmt.Errorf("listening for %s clients, listener %s: %w", l.protocol.Title, name, err)
 		}
 		if suspendable {
 			l.socket = server.NewSuspendable(l.socket, func(addr string) (net.Listener, error) { return b.listenOn(nil, addr) })

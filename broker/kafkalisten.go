@@ -122,12 +122,16 @@ func (b *Broker) kafkaAddrs() map[string]string {
 // KafkaAddr is the address that Kafka clients are told by the listener PLAINTEXT; empty without it.
 func (b *Broker) KafkaAddr() string { return b.kafkaAddrs()[api.DefaultKafkaListener] }
 
-// kafkaListeners is advertised.listeners.
-func (b *Broker) kafkaListeners() string {
+// kafkaListeners lists the listeners in the form of advertised.listeners, with defaultName for that of KafkaAddr.
+func (b *Broker) kafkaListeners(defaultName string) string {
 	var list []string
 	addrs := b.kafkaAddrs()
 	for _, name := range slices.Sorted(maps.Keys(addrs)) {
-		list = append(list, name+"://"+addrs[name])
+		addr := addrs[name]
+		if name == api.DefaultKafkaListener {
+			name = defaultName
+		}
+		list = append(list, name+"://"+addr)
 	}
 	return strings.Join(list, ",")
 }
@@ -153,7 +157,11 @@ func listenerGaps(brokers []api.Endpoint) []string {
 	var out []string
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		for _, e := range brokers {
-			if e.Kafka[name] == "" {
+			switch {
+			case e.Kafka[name] != "":
+			case name == api.DefaultKafkaListener:
+				out = append(out, fmt.Sprintf("broker %d has no --kafka-addr", e.ID))
+			default:
 				out = append(out, fmt.Sprintf("broker %d has no Kafka listener %s", e.ID, name))
 			}
 		}

@@ -20,7 +20,7 @@ func TestListenerGaps(t *testing.T) {
 		{[]api.Endpoint{three, three}, nil},
 		{[]api.Endpoint{one, two}, []string{"broker 2 has no Kafka listener SIDE"}},
 		{[]api.Endpoint{two, three},
-			[]string{"broker 3 has no Kafka listener OUTSIDE", "broker 3 has no Kafka listener PLAINTEXT"}},
+			[]string{"broker 3 has no Kafka listener OUTSIDE", "broker 3 has no --kafka-addr"}},
 	} {
 		if got := listenerGaps(c.brokers); !slices.Equal(got, c.want) {
 			t.Errorf("%q, want %q", got, c.want)

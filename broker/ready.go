@@ -50,7 +50,11 @@ func (b *Broker) becomeReady() {
 
 // readyFields are the keys and values of the log entry "ready". They name every listener.
 func (b *Broker) readyFields() []any {
-	fields := []any{"cluster", b.identity.ClusterID(), "grpc", b.grpcAddr, "kafka", b.kafkaListeners(),
+	kafkaScheme := api.DefaultKafkaListener
+	if b.security != nil {
+		kafkaScheme = "TLS"
+	}
+	fields := []any{"cluster", b.identity.ClusterID(), "grpc", b.grpcAddr, "kafka", b.kafkaListeners(kafkaScheme),
 		"console", b.ConsoleURL()}
 	for _, l := range b.listeners {
 		switch l.protocol {

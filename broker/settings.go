@@ -31,7 +31,8 @@ func (b *Broker) fixedSettings() []api.BrokerSetting {
 			Synonyms: []api.ConfigValue{v}})
 	}
 	static, number := api.SourceStaticBroker, strconv.Itoa
-	add("advertised.listeners", b.kafkaListeners(), api.ConfigList, static, "Addresses advertised to Kafka clients.")
+	add("advertised.listeners", b.kafkaListeners(api.DefaultKafkaListener), api.ConfigList, static,
+		"Addresses advertised to Kafka clients.")
 	add("broker.id", number(int(b.cfg.ID)), api.ConfigInt, static, "The broker ID.")
 	add("broker.rack", b.cfg.Rack, api.ConfigString, static, "The failure domain that replicas are spread over.")
 	add("delete.topic.enable", "true", api.ConfigBool, api.SourceDefault, "Topics can be deleted.")

@@ -102,7 +102,7 @@ func (l *limitedListener) acceptWithinMemory() (net.Conn, error) {
 		if err != nil || authenticates || l.conns.Len() < connectionsMin || l.conns.broker.hasMemory() {
 			return nc, err
 		}
-		l.conns.broker.warning.Log("listener", l.name)
+		l.conns.broker.warning.Log("listener", ListenerLabel(l.name))
 		l.conns.refuse(nc, l.conns.Len(), raiseMemory)
 	}
 }

@@ -170,7 +170,7 @@ func (s *Server) Serve(listener string, l net.Listener) error {
 	defer closeListener()
 	defer context.AfterFunc(s.Stopping, closeListener)()
 	if err := s.Transport.Serve(listener, l); err != nil && s.Stopping.Err() == nil {
-		return fmt.Errorf("%s: accepting connections on listener %s: %w", s.Name, listener, err)
+		return fmt.Errorf("%s: accepting connections on listener %s: %w", s.Name, ListenerLabel(listener), err)
 	}
 	return nil
 }

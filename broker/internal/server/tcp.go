@@ -31,7 +31,7 @@ func (s *Server) HandleTCP(serve func(*Client)) {
 			case errors.Is(err, net.ErrClosed) || s.Stopping.Err() != nil:
 				return err
 			default: // no file descriptors are left, or the client has gone already
-				s.Logger.Warn("a connection could not be accepted", "listener", listener, "error", err)
+				s.Logger.Warn("a connection could not be accepted", "listener", ListenerLabel(listener), "error", err)
 				Pause(s.Stopping, 50*time.Millisecond)
 			}
 		}

@@ -34,7 +34,7 @@ var Protocol = &server.Protocol{
 }
 
 func start(front *server.Server, h server.Host) error {
-	front.Logins = passwordTokens{front.Logins}
+	front.Logins = server.PasswordTokens{Authenticator: front.Logins} // some engines cannot send Basic credentials
 	router := newRouter()
 	return rest.Handle(front, h, rest.API{
 		Listener: listener, Slots: slots, ResponseBytes: responseBytes, Respond: respond,

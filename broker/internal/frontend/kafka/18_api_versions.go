@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -80,8 +81,8 @@ func (c *conn) introduce(software, version string) {
 	c.mu.Unlock()
 	if !known {
 		c.describe()
-		c.log.Debug("a Kafka client has connected", "listener", c.listener, "client_id", id, "software", software,
-			"version", version)
+		c.log.Debug("a Kafka client has connected", "listener", server.ListenerLabel(c.listener), "client_id", id,
+			"software", software, "version", version)
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 )
 
 // SaslAuthenticate, versions 0 to 2. v1: how long the login counts (KIP-368); v2: flexible.
@@ -14,7 +16,7 @@ func (s *service) saslAuthenticate(ctx context.Context, r *request, req *kmsg.SA
 	resp.SASLAuthBytes = append([]byte{}, answer...)
 	resp.SessionLifetimeMillis = lifetime.Milliseconds()
 	if err != nil {
-		r.conn.log.Info("client authentication failed", "listener", r.conn.listener, "error", err)
+		r.conn.log.Info("client authentication failed", "listener", server.ListenerLabel(r.conn.listener), "error", err)
 		if r.unframed != nil {
 			return nil
 		}

@@ -73,8 +73,7 @@ func (c *conn) readConnect() (*wire.Connect, error) {
 // logIn accepts any credentials on a listener without authentication. They take precedence over a certificate.
 func (c *conn) logIn(r *wire.Connect) (api.Session, error) {
 	session, err := c.nc.Session()
-	logins, host := c.server.Logins, server.HostOf(c.nc.RemoteAddr().String())
-	user, password, isPair := strings.Cut(string(r.AuthData), ":")
+	logins, host := server.PasswordTokens{Authenticator: c.server.Logins}, server.HostOf(c.nc.RemoteAddr().String())
 	switch {
 	case r.ProtocolVersion < oldestVersion:
 		err = refuse(wire.UnsupportedVersion, "the oldest supported protocol version is %d", oldestVersion)
@@ -82,7 +81,8 @@ func (c *conn) logIn(r *wire.Connect) (api.Session, error) {
 	case r.OriginalPrincipal != "":
 		err = refuse(wire.AuthenticationError, "a proxy cannot act for another user")
 		server.ReportNoLogin(c.nc, "the client is a proxy that acts for another user")
-	case r.AuthMethod == "basic", r.AuthMethod == "token" && isPair: // a JWT has no colon
+	case r.AuthMethod == "basic":
+		user, password, _ := strings.Cut(string(r.AuthData), ":")
 		return logins.Password(c.ctx, host, user, password)
 	case r.AuthMethod == "token":
 		return logins.Token(c.ctx, host, string(r.AuthData))

@@ -29,6 +29,7 @@ type caller struct {
 	*testing.T
 	cluster *brokertest.Cluster
 	tls     *tls.Config
+	token   string // may be empty
 }
 
 func start(t *testing.T, brokers int, tlsDir string) caller {
@@ -71,6 +72,9 @@ func (c caller) run(script string) {
 		}
 		addr := c.cluster.Broker(running[i%len(running)]).Addr("pulsar-http")
 		req, _ := http.NewRequestWithContext(c.Context(), words[0], scheme+addr+words[1], strings.NewReader(words[2]))
+		if c.token != "" {
+			req.Header.Set("Authorization", "Bearer "+c.token)
+		}
 		resp, err := web.Do(req)
 		if err != nil {
 			c.Error(err)
@@ -192,7 +196,7 @@ func TestTenantsAndACLs(t *testing.T) {
 		c.must(err)
 		return c
 	}
-	caller{t, root.cluster, &tls.Config{RootCAs: root.tls.RootCAs}}.run(`GET clusters -> 401`)
+	caller{T: t, cluster: root.cluster, tls: &tls.Config{RootCAs: root.tls.RootCAs}}.run(`GET clusters -> 401`)
 	as("ada@" + acme).run(`
 		GET persistent/public/default -> 200 []
 		PUT namespaces/acme/n -> 204

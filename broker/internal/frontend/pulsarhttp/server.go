@@ -39,6 +39,7 @@ type endpoint struct {
 }
 
 func start(front *server.Server, h server.Host) error {
+	front.Logins = server.PasswordTokens{Authenticator: front.Logins} // clients send both ports the same token
 	s := &endpoint{host: h, deliveries: front.Deliveries, admin: admin.New(front, h), router: newRouter()}
 	return rest.Handle(front, h, rest.API{
 		Listener: listener, Slots: slots, ResponseBytes: bodyBytesMax, Route: s.route, Respond: respond,

@@ -67,9 +67,8 @@ func WriteClients(w io.Writer, l *clientsJSON) {
 	} else {
 		t := cli.NewTable("BROKER", "LISTENER", "HOST", "CLIENT ID", "SOFTWARE", "VERSION", "CONNECTIONS", "SINCE")
 		for _, c := range l.Clients {
-			t.Row(c.Broker, c.Listener, c.Host, cli.Dash(c.ClientID), cli.Dash(c.Software), cli.Dash(c.SoftwareVersion),
-				c.Connections,
-				c.Since.UTC().Format(time.RFC3339))
+			t.Row(c.Broker, listenerLabel(c.Listener), c.Host, cli.Dash(c.ClientID), cli.Dash(c.Software),
+				cli.Dash(c.SoftwareVersion), c.Connections, c.Since.UTC().Format(time.RFC3339))
 		}
 		t.Write(w)
 	}

@@ -3,6 +3,7 @@ package clustercmd
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -154,14 +155,24 @@ func heldBy(brokers []int32) string {
 		cli.JoinInts(brokers))
 }
 
-// kafkaCell shows Kafka listeners as NAME=host:port. A single listener with the default name is shown without it.
-func kafkaCell(list []listenerJSON) string {
-	if len(list) == 1 && list[0].Name == api.DefaultKafkaListener {
-		return list[0].Address
+// listenerLabel names a listener as the broker's log does.
+func listenerLabel(name string) string {
+	if name == api.DefaultKafkaListener {
+		return "kafka"
 	}
+	return name
+}
+
+// kafkaCell shows Kafka listeners as NAME=host:port. The default listener comes first, and without its name, which
+// is PLAINTEXT even if it requires TLS.
+func kafkaCell(list []listenerJSON) string {
 	var cells []string
 	for _, l := range list {
-		cells = append(cells, l.Name+"="+l.Address)
+		if l.Name == api.DefaultKafkaListener {
+			cells = slices.Insert(cells, 0, l.Address)
+		} else {
+			cells = append(cells, l.Name+"="+l.Address)
+		}
 	}
 	return cli.Dash(strings.Join(cells, ","))
 }

@@ -214,7 +214,7 @@ func writeConnection(w io.Writer, rows []client.ClientConnection) {
 	c := &rows[0]
 	t := cli.NewTable("ID:", c.ID)
 	t.Row("Protocol:", connectionProtocol(c))
-	t.Row("Broker:", fmt.Sprintf("%d, listener %s", c.Broker, c.Listener))
+	t.Row("Broker:", fmt.Sprintf("%d, listener %s", c.Broker, listenerLabel(c.Listener)))
 	t.Row("Address:", c.Address)
 	t.Row("Encryption:", connectionEncryption(c))
 	t.Row("State:", connectionState(c))
