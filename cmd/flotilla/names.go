@@ -35,7 +35,7 @@ func acceptApplicationNames(cmd *cobra.Command) {
 				return err
 			}
 		}
-		words := strings.Fields(strings.NewReplacer("[", "", "]", "").Replace(cmd.Use))[1:]
+		words := argumentWords(cmd)
 		at := slices.IndexFunc(words, func(word string) bool { return word == "TOPIC" || word == "QUEUE" })
 		if at < 0 || at >= len(args) || flagText(cmd, "matching") == "true" {
 			return next(cmd, args)
@@ -54,6 +54,11 @@ func acceptApplicationNames(cmd *cobra.Command) {
 		}
 		return nil
 	}
+}
+
+// argumentWords returns the words that follow a command's name in its usage line, without brackets.
+func argumentWords(cmd *cobra.Command) []string {
+	return strings.Fields(strings.NewReplacer("[", "", "]", "").Replace(cmd.Use))[1:]
 }
 
 // storeReader converts the name of a reader that is named after its topic. at is the index of its argument, or -1.

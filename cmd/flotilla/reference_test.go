@@ -46,7 +46,9 @@ func cliPage() string {
 	m.block("`flotilla COMMAND --help` prints the same text. All commands accept the [global flags](#flotilla).")
 	m.table("Command", "Description")
 	for _, cmd := range root.Commands() {
-		m.row(fmt.Sprintf("[%s](#flotilla-%[1]s)", cmd.Name()), escapeMarkdown(cmd.Short))
+		if !cmd.Hidden {
+			m.row(fmt.Sprintf("[%s](#flotilla-%[1]s)", cmd.Name()), escapeMarkdown(cmd.Short))
+		}
 	}
 	m.command(root)
 	return m.String()
@@ -66,13 +68,7 @@ func (m *markdown) command(cmd *cobra.Command) {
 	if len(cmd.Aliases) > 0 {
 		m.block("Aliases: `" + strings.Join(cmd.Aliases, "`, `") + "`.")
 	}
-	for paragraph := range strings.SplitSeq(strings.TrimSuffix(cmd.Long, cli.ExitCodesHint), "\n\n") {
-		if strings.Contains("\n"+paragraph, "\n  ") {
-			m.fenced("text", paragraph)
-		} else {
-			m.block(escapeMarkdown(paragraph))
-		}
-	}
+	m.block(helpMarkdown(strings.TrimSuffix(cmd.Long, cli.ExitCodesHint)))
 	if cmd.Example != "" {
 		m.fenced("sh", strings.TrimSpace(strings.ReplaceAll(cmd.Example, "\n  ", "\n")))
 	}
@@ -206,8 +202,6 @@ func (m *markdown) table(columns ...string) {
 func (m *markdown) row(cells ...string) {
 	m.WriteString("| " + strings.ReplaceAll(strings.Join(cells, " | "), "\n", " ") + " |\n")
 }
-
-var escapeMarkdown = strings.NewReplacer(`\`, `\\`, "*", `\*`, "|", `\|`, "<", `\<`, "`", "\\`").Replace
 
 func codeSpan(text string) string {
 	if text == "" {

@@ -71,6 +71,7 @@ type errorReport struct {
 }
 
 func rootCommand(a *cli.App) *cobra.Command {
+	var showVersion bool
 	root := &cobra.Command{
 		Use:   "flotilla",
 		Short: "A Raft-replicated distributed log",
@@ -80,11 +81,18 @@ func rootCommand(a *cli.App) *cobra.Command {
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          cli.NoArgs,
-		RunE:          func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if showVersion {
+				return printVersion(a)
+			}
+			return cmd.Help()
+		},
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			return a.Prepare(cmd)
 		},
 	}
+	root.Flags().BoolVar(&showVersion, "version", false, "without a command, the same as 'flotilla version'")
+	cli.CLIOnly(root, "version")
 	pf := root.PersistentFlags()
 	pf.StringSliceVar(&a.Brokers, "brokers", []string{"127.0.0.1:7070"},
 		"gRPC addresses of bootstrap brokers (host:port); one reachable broker is enough")
@@ -116,11 +124,12 @@ func rootCommand(a *cli.App) *cobra.Command {
 		brokercmd.BrokerCommand(a), brokercmd.DevCommand(a), brokercmd.ContainerCommand(a), securitycmd.CertsCommand(a),
 		kafkacheck.KafkaCheckCommand(a), logcmd.LogCommand(a), profilecmd.ProfileCommand(a), versionCommand(a),
 		brokercmd.ObjectStoreCommand(a),
-		securitycmd.SecretsKeyCommand(a),
+		securitycmd.SecretsKeyCommand(a), manPagesCommand(a),
 	} {
 		root.AddCommand(cli.WithoutProfile(local))
 	}
 	acceptApplicationNames(root)
+	completeNames(a, root)
 	root.SetOut(a.Stdout) // the completion commands keep the writer that they find when they are made
 	root.InitDefaultCompletionCmd("completion")
 	flagrules.Install(a, root)

@@ -233,6 +233,11 @@ func TestVersion(t *testing.T) {
 	if err := json.Unmarshal([]byte(got.stdout), &v); err != nil || v.Version+"\n" != sourceVersion || v.Go == "" {
 		t.Errorf("%q: %v", got.stdout, err)
 	}
+	for _, format := range []string{"text", "json"} {
+		if got, want := runCLI(t, "", "--version", "-o", format), runCLI(t, "", "version", "-o", format); got != want {
+			t.Errorf("--version: %+v, want %+v", got, want)
+		}
+	}
 }
 
 func TestCompletion(t *testing.T) {

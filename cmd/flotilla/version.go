@@ -69,15 +69,17 @@ func versionCommand(a *cli.App) *cobra.Command {
 		Short:   "Print the version",
 		Example: "  flotilla version\n  flotilla version -o json",
 		Args:    cli.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
-			v := buildVersion()
-			return a.Emit(v, func(w io.Writer) {
-				fmt.Fprintf(w, "flotilla %s", v.Version)
-				if v.Commit != "" {
-					fmt.Fprintf(w, " (%s)", v.Commit)
-				}
-				fmt.Fprintf(w, " %s %s\n", v.Go, v.Platform)
-			})
-		},
+		RunE:    func(*cobra.Command, []string) error { return printVersion(a) },
 	}
+}
+
+func printVersion(a *cli.App) error {
+	v := buildVersion()
+	return a.Emit(v, func(w io.Writer) {
+		fmt.Fprintf(w, "flotilla %s", v.Version)
+		if v.Commit != "" {
+			fmt.Fprintf(w, " (%s)", v.Commit)
+		}
+		fmt.Fprintf(w, " %s %s\n", v.Go, v.Platform)
+	})
 }

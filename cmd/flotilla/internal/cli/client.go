@@ -3,9 +3,12 @@ package cli
 import (
 	"context"
 	"fmt"
+	"log/slog"
 
 	"github.com/flotilla-log/flotilla/client"
 )
+
+const clientID = "flotilla-cli"
 
 // Settings are the options that the Go client has as well.
 func (a *App) Settings() client.Settings {
@@ -24,7 +27,7 @@ func (a *App) WithClient(f func(c *client.Client) error, opts ...client.Option) 
 		return err
 	}
 	contact := newFirstContact(a)
-	opts = append([]client.Option{client.WithClientID("flotilla-cli"), contact.option()}, opts...)
+	opts = append([]client.Option{client.WithClientID(clientID), Quiet(), contact.option()}, opts...)
 	c, err := a.Settings().New(opts...)
 	if err != nil && a.User != "" {
 		return WrapOption("--user and --password-file", err)
@@ -38,6 +41,9 @@ func (a *App) WithClient(f func(c *client.Client) error, opts ...client.Option) 
 	}
 	return err
 }
+
+// Quiet keeps a client from logging to standard error, where commands explain their waits in their own format.
+func Quiet() client.Option { return client.WithSlog(slog.New(slog.DiscardHandler)) }
 
 // ExplainWaits is the option of commands that consume. It prints why the command waits, since it retries for ever.
 func (a *App) ExplainWaits() client.Option {

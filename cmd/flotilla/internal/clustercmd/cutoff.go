@@ -36,7 +36,7 @@ func majorityStatus(ctx context.Context, a *cli.App, s client.ClusterStatus) cli
 	if len(settings.Brokers) == 0 {
 		return s
 	}
-	c, err := settings.New()
+	c, err := settings.New(cli.Quiet())
 	if err != nil {
 		return s
 	}
