@@ -106,7 +106,8 @@ func (r *release) commonFiles() (files []entry, err error) {
 		}
 		files = append(files, entry{name: "completions/flotilla." + shell, mode: 0o644, data: data})
 	}
-	return files, nil
+	pages, err := r.manPages(native)
+	return append(files, pages...), err
 }
 
 func (r *release) buildPlatform(p platform, common []entry) error {

@@ -15,10 +15,15 @@ import (
 	_ "github.com/goreleaser/nfpm/v2/rpm" // registers the format
 )
 
-const docDir = "/usr/share/doc/flotilla/"
+const (
+	docDir = "/usr/share/doc/flotilla/"
+	// description follows the summary. Package managers do not wrap its lines.
+	description = `A message broker and its CLI, for the clients of
+Kafka, RabbitMQ, ActiveMQ, MQTT, Pulsar, SQS, Kinesis and Pub/Sub.`
+)
 
-// installPaths says where a format puts the files of the archive. The others go to docDir. The data directory belongs
-// to no package, so no package manager removes it.
+// installPaths says where a format puts the files of the archive. The others, except for the man pages, go to docDir.
+// The data directory belongs to no package, so no package manager removes it.
 func installPaths(format string) map[string]string {
 	paths := map[string]string{
 		"flotilla":                  "/usr/bin/flotilla",
@@ -70,7 +75,7 @@ func (r *release) packageInfo(format string, p platform, entries []entry) *nfpm.
 		Version: strings.ReplaceAll(r.version, "-", "~"), VersionSchema: "none",
 		Section: "net", Priority: "optional", License: license, DisableGlobbing: true,
 		Maintainer:  cmp.Or(os.Getenv("MAINTAINER"), "Flotilla maintainers"),
-		Description: summary + "\nA broker and CLI for Apache Kafka, Amazon SQS, Google Pub/Sub and gRPC clients.",
+		Description: summary + "\n" + description,
 	}
 	info.RPM.BuildHost = "localhost"
 	info.Scripts = nfpm.Scripts{PostInstall: r.packageFile("postinstall"), PreRemove: r.packageFile("preremove"),
@@ -88,7 +93,11 @@ func (r *release) packageInfo(format string, p platform, entries []entry) *nfpm.
 	add("", "/etc/flotilla", fs.ModeDir|0o755)
 	paths := installPaths(format)
 	for _, e := range entries {
-		add(r.staged(e), cmp.Or(paths[e.name], docDir+e.name), fs.FileMode(e.mode))
+		to := cmp.Or(paths[e.name], docDir+e.name)
+		if strings.HasPrefix(e.name, manDir) {
+			to = "/usr/share/" + e.name
+		}
+		add(r.staged(e), to, fs.FileMode(e.mode))
 	}
 	info.Depends = []string{"/usr/sbin/useradd"}
 	if format == "deb" {

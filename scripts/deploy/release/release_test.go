@@ -30,13 +30,22 @@ func shell(t *testing.T, dir, script string) string {
 	return string(out)
 }
 
+// program stands in for the binary. Its man page is the time that it was given.
+const program = `package main
+import "os"
+func main() {
+	if os.Args[1] == "man-pages" {
+		os.WriteFile(os.Args[2]+"/flotilla.1", []byte(os.Getenv("SOURCE_DATE_EPOCH")), 0o600)
+	}
+}`
+
 // checkout returns a repository with the real packaging files and a program that compiles quickly.
 func checkout(t *testing.T) string {
 	t.Setenv("SOURCE_DATE_EPOCH", "")
 	dir := t.TempDir()
 	check(t, os.CopyFS(filepath.Join(dir, "scripts/deploy/release/package"), os.DirFS("package")))
 	shell(t, dir, `mkdir -p cmd/flotilla
-		echo 'package main; func main() {}' >cmd/flotilla/main.go
+		echo '`+program+`' >cmd/flotilla/main.go
 		echo 1.2.0-dev >cmd/flotilla/VERSION
 		printf 'module example.com/m\ngo 1.26\n' >go.mod
 		echo text | tee LICENSE README.md CHANGELOG.md
