@@ -7,7 +7,15 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/ops/listing"
 )
 
-var _ listing.Operations = (*Broker)(nil)
+var (
+	_ listing.Operations = (*Broker)(nil)
+	_ listing.Measurer   = (*Broker)(nil)
+)
+
+// MeasureTopics implements listing.Measurer.
+func (b *Broker) MeasureTopics(ctx context.Context, req listing.MeasureRequest) ([]listing.Extent, error) {
+	return b.topics.MeasureTopics(ctx, req)
+}
 
 // PageTopics implements listing.Operations.
 func (b *Broker) PageTopics(_ context.Context, r listing.Range) (listing.Page[api.TopicSummary], error) {

@@ -215,6 +215,10 @@ func (m *majority) readers() {
 		readers.StopsRequest{Refs: []api.QueueRef{{Queue: tp.Topic}}})
 	invokeAt(m, readers.OpListConcerns, readers.Operations.ListConcerns, readers.ConcernsRequest{})
 	invokeAt(m, readers.OpListQueueRefs, readers.Operations.ListQueueRefs, readers.QueuesRequest{})
+	invokeAt(m, readers.OpMeasureQueues, readers.Operations.MeasureQueues,
+		readers.FiguresRequest{Refs: []api.QueueRef{{Queue: tp.Topic}}})
+	invokeAt(m, listing.OpMeasureTopics, listing.Measurer.MeasureTopics,
+		listing.MeasureRequest{Topics: []string{tp.Topic}})
 	invokeAt(m, readers.OpTraceMessage, readers.Tracer.TraceMessage, readers.TraceRequest{TopicPartition: tp})
 	invokeAt(m, readers.OpListBlockers, readers.Tracer.ListBlockers, readers.BlockersRequest{Topic: tp.Topic})
 	invokeAt(m, readers.OpListHolders, readers.Tracer.ListHolders, readers.HoldersRequest{Topic: tp.Topic})

@@ -10,7 +10,7 @@ import (
 )
 
 // Operations is what the broker implements behind its interceptors. All but DescribeInputs, ListQueueRefs,
-// ListStops and ListConcerns need feature.Readers.
+// MeasureQueues, ListStops and ListConcerns need feature.Readers.
 type Operations interface {
 	// ListReaders sorts by kind and name. It succeeds even if sources fail: see List.Unavailable.
 	ListReaders(context.Context, ListRequest) (List, error)
@@ -26,6 +26,9 @@ type Operations interface {
 	DescribeInputs(context.Context, InputsRequest) (Inputs, error)
 	// ListQueueRefs is api.Queues.ListQueues without the settings, which take long to read for 100,000 subscriptions.
 	ListQueueRefs(context.Context, QueuesRequest) (QueueRefs, error)
+	// MeasureQueues returns a value for each queue of the request. It makes one call to each leader. A value is Unknown
+	// if a leader does not answer, as one of an older release does not, or if the caller may not describe the queue.
+	MeasureQueues(context.Context, FiguresRequest) ([]int64, error)
 	// ListStops returns an entry without a backlog for each queue or subscription whose topic exists. It reads only the
 	// local metadata.
 	ListStops(context.Context, StopsRequest) (Directory, error)

@@ -36,13 +36,15 @@ func (l *QueueRefs) Translate(t *tenancy.Translator) {
 
 func hideQueueRefs(g ops.Guard) {
 	list := g.Result.(*QueueRefs)
-	list.Refs = slices.DeleteFunc(list.Refs, func(r api.QueueRef) bool {
-		switch {
-		case tenancy.Of(r.Queue) != g.Tenant():
-			return true
-		case r.Subscription != "":
-			return !g.MayDescribeQueue(r)
-		}
-		return !g.May(api.OpDescribe, api.ResourceTopic, r.Queue)
-	})
+	list.Refs = slices.DeleteFunc(list.Refs, func(r api.QueueRef) bool { return queueIsHidden(g, r) })
+}
+
+func queueIsHidden(g ops.Guard, r api.QueueRef) bool {
+	switch {
+	case tenancy.Of(r.Queue) != g.Tenant():
+		return true
+	case r.Subscription != "":
+		return !g.MayDescribeQueue(r)
+	}
+	return !g.May(api.OpDescribe, api.ResourceTopic, r.Queue)
 }

@@ -71,7 +71,7 @@ func DescribeDeadLetters(ctx context.Context, b api.Broker, kept *Tallies, refs 
 	if err != nil {
 		return nil, err
 	}
-	counter := letterCounter{b: b, kept: kept, now: time.Now(), tallies: map[string]*tally{}, bytesLeft: callBytes}
+	counter := newLetterCounter(b, kept, time.Now())
 	sources := all.sourcesOf(refs)
 	out := make([]DeadLetters, len(refs))
 	for i, ref := range refs {
@@ -170,6 +170,10 @@ type letterCounter struct {
 	now       time.Time
 	tallies   map[string]*tally
 	bytesLeft int
+}
+
+func newLetterCounter(b api.Broker, kept *Tallies, now time.Time) letterCounter {
+	return letterCounter{b: b, kept: kept, now: now, tallies: map[string]*tally{}, bytesLeft: callBytes}
 }
 
 // tallyOf returns nil if the target cannot be read.

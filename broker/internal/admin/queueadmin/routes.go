@@ -41,13 +41,17 @@ type routes struct {
 	incomplete bool
 }
 
+func newRoutes() routes {
+	return routes{bySource: map[api.QueueRef]route{}, queues: map[api.QueueRef]bool{}, unlisted: map[api.QueueRef]int{}}
+}
+
 // findRoutes reads the three places that define routes. The settings of a queue hold Flotilla's dead-letter topic and
 // the redrive policy of SQS. Those of a subscription hold the dead-letter policy of Pub/Sub. The AMQP topology holds
 // the dead-letter exchanges of AMQP and JMS queues.
 //
 // It reads only the settings that concern refs, because a cluster can have 100,000 subscriptions.
 func findRoutes(ctx context.Context, b api.Broker, refs []api.QueueRef) (routes, error) {
-	r := routes{bySource: map[api.QueueRef]route{}, queues: map[api.QueueRef]bool{}, unlisted: map[api.QueueRef]int{}}
+	r := newRoutes()
 	for _, ref := range refs {
 		if !r.addQueue(ctx, b, ref) && ref.Subscription != "" {
 			r.addSubscription(ctx, b, ref)
@@ -58,12 +62,16 @@ func findRoutes(ctx context.Context, b api.Broker, refs []api.QueueRef) (routes,
 			return r, err
 		}
 	}
+	r.addTopology(ctx, b)
+	return r, nil
+}
+
+func (r *routes) addTopology(ctx context.Context, b api.Broker) {
 	ctx, cancel := context.WithTimeout(ctx, topologyWait)
 	defer cancel()
 	d, err := ops.Invoke(ctx, b, mq.OpDescribeTopology, mq.Topology.DescribeTopology, mq.Scope{})
 	r.incomplete = err != nil
 	r.addExchanges(&d)
-	return r, nil
 }
 
 // addQueue reports whether ref is a queue that the caller may describe, and adds its route.

@@ -216,6 +216,7 @@ const (
 	ReadersEstimate = 0x0C40
 	ReadersMeasure  = 0x0C41
 	ReadersMQTT     = 0x0C42
+	ReadersFigures  = 0x0C43
 	ReadersStalls   = 0x0C4E
 	ReadersHistory  = 0x0C4F
 )
@@ -384,6 +385,7 @@ var names = map[uint16]string{
 	MQTTDescribe:          "mqtt.describe",
 	ReadersEstimate:       "readers.estimate",
 	ReadersMeasure:        "readers.measure",
+	ReadersFigures:        "readers.figures",
 	ReadersHistory:        "readers.history",
 	ReadersStalls:         "readers.stalls",
 	MQTTStoredSubscriber:  "mqtt.stored-subscriber",

@@ -1,4 +1,5 @@
-// Package listing reads topics and subscriptions in name order, at a cost that depends only on how many are read.
+// Package listing reads topics and subscriptions in name order, at a cost that depends only on how many are read. It
+// also measures many topics at once.
 package listing
 
 import (

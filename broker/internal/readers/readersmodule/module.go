@@ -11,6 +11,7 @@
 //	gauges.go  the backlogs in the metrics
 //	history.go, watches.go  the last hour of each reader
 //	directory.go            the readers of many topics at once
+//	figures.go              one figure of many queues, by which a list is sorted
 //	stops.go, concerns.go   why a reader gets no messages, and which readers need attention
 //	stalls.go               the readers that make no progress
 //	trace.go                where one message is, with *_trace.go, transactions.go and deadletters.go

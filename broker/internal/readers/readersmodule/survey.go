@@ -87,16 +87,18 @@ type position struct {
 }
 
 func questionFields(f *calls.Fields, q *question) {
-	calls.List(f, &q.Topics, func(f *calls.Fields, s *share) {
-		calls.String(f, &s.Topic)
-		calls.List(f, &s.Partitions, calls.Int)
-		calls.List(f, &s.Readers, refFields)
-	})
+	calls.List(f, &q.Topics, shareFields)
 	calls.Bool(f, &q.Cursors)
 	calls.Bool(f, &q.Positions)
 	calls.String(f, &q.Filter.Text)
 	calls.String(f, &q.Filter.Kind)
 	calls.Bool(f, &q.LocalOnly)
+}
+
+func shareFields(f *calls.Fields, s *share) {
+	calls.String(f, &s.Topic)
+	calls.List(f, &s.Partitions, calls.Int)
+	calls.List(f, &s.Readers, refFields)
 }
 
 func refFields(f *calls.Fields, r *ref) {
@@ -128,6 +130,7 @@ func answerFields(f *calls.Fields, a *answer) {
 func (s *survey) serve() {
 	methodEstimate.Handle(s.route.Peers, route.Coded(s.route, s.onEstimate))
 	methodMeasure.Handle(s.route.Peers, route.Coded(s.route, s.onMeasure))
+	methodFigures.Handle(s.route.Peers, route.Coded(s.route, s.onFigures))
 }
 
 // findings has the answers of all leaders. It has no measures of a topic that has failed.
