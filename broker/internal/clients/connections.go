@@ -53,7 +53,8 @@ type Connection struct {
 	Encryption string
 }
 
-// Order is how a list of connections is sorted. Closed connections come last in each.
+// Order is how a list of connections is sorted. Closed connections come last in each. Besides the constants, an order
+// can be a field: address, protocol, user, client, software, broker, in, out or age. A minus before it reverses it.
 type Order string
 
 const (
@@ -89,8 +90,9 @@ type List struct {
 
 // ProtocolCount is the number of connections with one protocol.
 type ProtocolCount struct {
-	Protocol    string
-	Connections int
+	Protocol string
+	// Connections includes those that are Closed.
+	Connections, Closed int
 }
 
 // CloseRequest names a connection to close.

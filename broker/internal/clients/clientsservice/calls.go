@@ -35,6 +35,7 @@ var (
 			calls.List(f, &l.Protocols, func(f *calls.Fields, p *clients.ProtocolCount) {
 				calls.String(f, &p.Protocol)
 				calls.Int(f, &p.Connections)
+				calls.Int(f, &p.Closed)
 			})
 		}}
 	methodClose = calls.Method[closeCall, clients.Connection]{Number: peercall.ClientsClose, Response: connectionFields,

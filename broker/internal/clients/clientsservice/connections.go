@@ -32,28 +32,11 @@ func parseID(id string) (broker api.BrokerID, number uint64, ok bool) {
 	return api.BrokerID(b), number, errBroker == nil && errNumber == nil && number != 0
 }
 
-// orders compare connections. Open ones come first.
-var orders = map[clients.Order]func(a, b clients.Connection) int{
-	clients.ByTraffic: openFirst(func(a, b *clients.Connection) int {
-		return cmp.Or(cmp.Compare(b.BytesIn.PerSecond+b.BytesOut.PerSecond, a.BytesIn.PerSecond+a.BytesOut.PerSecond),
-			cmp.Compare(b.SinceMs, a.SinceMs))
-	}),
-	clients.ByNewest: openFirst(func(a, b *clients.Connection) int { return cmp.Compare(b.SinceMs, a.SinceMs) }),
-	clients.ByOldest: openFirst(func(a, b *clients.Connection) int { return cmp.Compare(a.SinceMs, b.SinceMs) }),
-}
-
-func openFirst(compare func(a, b *clients.Connection) int) func(a, b clients.Connection) int {
-	return func(a, b clients.Connection) int {
-		return cmp.Or(cmp.Compare(min(a.ClosedMs, 1), min(b.ClosedMs, 1)), compare(&a, &b),
-			strings.Compare(a.ID, b.ID), strings.Compare(a.User, b.User))
-	}
-}
-
 func checkList(req *clients.ListRequest) error {
 	req.Order, req.Limit = cmp.Or(req.Order, clients.ByTraffic), limitOf(req.Limit)
 	if orders[req.Order] == nil {
-		return api.Errorf(api.CodeInvalidRequest, "the order must be %s, %s or %s",
-			clients.ByTraffic, clients.ByNewest, clients.ByOldest)
+		return api.Errorf(api.CodeInvalidRequest, "the order must be %s, %s or %s, or one of the fields %s",
+			clients.ByTraffic, clients.ByNewest, clients.ByOldest, slices.Sorted(maps.Keys(columns)))
 	}
 	if len(req.ID)+len(req.Protocol)+len(req.User)+len(req.Address)+len(req.Find) > filterMax {
 		return api.Errorf(api.CodeInvalidRequest, "the filters must not exceed %d bytes", filterMax)
@@ -73,21 +56,30 @@ func (s *Service) ListClientConnections(ctx context.Context, req clients.ListReq
 	})
 	call := listCall{clients.ScopeOf(ctx), req}
 	answers, missing := peers.Split(peers.AskAll(ctx, s.Route.Peers, methodList, brokers, listTimeout, call))
-	list, counts := clients.List{Missing: missing}, map[string]int{}
+	list, counts := clients.List{Missing: missing}, protocolCounts{}
 	for _, answer := range answers {
 		list.Connections = firstOf(append(list.Connections, answer.Connections...), req.Limit, orders[req.Order])
 		for _, p := range answer.Protocols {
-			counts[p.Protocol] += p.Connections
+			counts.add(p)
 			list.Matched += p.Connections
 		}
 	}
-	list.Protocols = protocolCounts(counts)
+	list.Protocols = counts.sorted()
 	return list, nil
 }
 
-func protocolCounts(counts map[string]int) (list []clients.ProtocolCount) {
-	for _, protocol := range slices.Sorted(maps.Keys(counts)) {
-		list = append(list, clients.ProtocolCount{Protocol: protocol, Connections: counts[protocol]})
+// protocolCounts has the counts by the names of their protocols.
+type protocolCounts map[string]clients.ProtocolCount
+
+func (c protocolCounts) add(more clients.ProtocolCount) {
+	more.Connections += c[more.Protocol].Connections
+	more.Closed += c[more.Protocol].Closed
+	c[more.Protocol] = more
+}
+
+func (c protocolCounts) sorted() (list []clients.ProtocolCount) {
+	for _, protocol := range slices.Sorted(maps.Keys(c)) {
+		list = append(list, c[protocol])
 	}
 	return list
 }
@@ -110,13 +102,13 @@ type selection struct {
 	broker api.BrokerID
 	kept   []clients.Connection
 	full   bool // kept begins with the first Limit connections as of the last cut, in order
-	counts map[string]int
+	counts protocolCounts
 }
 
 // newSelection takes a call that has passed checkList.
 func newSelection(broker api.BrokerID, call listCall) *selection {
 	call.Find = strings.ToLower(call.Find)
-	return &selection{listCall: call, broker: broker, counts: map[string]int{}}
+	return &selection{listCall: call, broker: broker, counts: protocolCounts{}}
 }
 
 func (s *selection) offer(d server.Connection) {
@@ -127,7 +119,11 @@ func (s *selection) offer(d server.Connection) {
 	if !s.matches(&c) {
 		return
 	}
-	s.counts[c.Protocol]++
+	count := clients.ProtocolCount{Protocol: c.Protocol, Connections: 1}
+	if c.ClosedMs != 0 {
+		count.Closed = 1
+	}
+	s.counts.add(count)
 	compare := orders[s.Order]
 	if s.full && compare(c, s.kept[s.Limit-1]) >= 0 {
 		return
@@ -152,7 +148,7 @@ func (s *selection) matches(c *clients.Connection) bool {
 }
 
 func (s *selection) result() clients.List {
-	return clients.List{Connections: firstOf(s.kept, s.Limit, orders[s.Order]), Protocols: protocolCounts(s.counts)}
+	return clients.List{Connections: firstOf(s.kept, s.Limit, orders[s.Order]), Protocols: s.counts.sorted()}
 }
 
 func visible(scope clients.Scope, d *server.Connection) bool {

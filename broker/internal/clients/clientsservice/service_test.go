@@ -80,6 +80,22 @@ func TestSelectionKeepsTheFirstOfMany(t *testing.T) {
 	}
 }
 
+func TestClosedConnectionsComeLastAndCountApart(t *testing.T) {
+	for order, want := range map[clients.Order]string{"client": "bca", "-client": "cba"} {
+		s := selectionOf(t, clients.Scope{}, clients.ListRequest{Order: order})
+		s.offer(server.Connection{Number: 1, ClientID: "c"})
+		s.offer(server.Connection{Number: 2, ClientID: "a", Closed: time.Unix(9, 0)})
+		s.offer(server.Connection{Number: 3, ClientID: "b"})
+		list, got := s.result(), ""
+		for _, c := range list.Connections {
+			got += c.ClientID
+		}
+		if got != want || list.Protocols[0] != (clients.ProtocolCount{Connections: 3, Closed: 1}) {
+			t.Errorf("by %s: %s of %+v, want %s", order, got, list.Protocols, want)
+		}
+	}
+}
+
 func BenchmarkSelectionOf100000(b *testing.B) {
 	for b.Loop() {
 		offerMany(selectionOf(b, clients.Scope{}, clients.ListRequest{Find: "10.0"}), 100_000)
