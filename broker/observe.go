@@ -114,6 +114,8 @@ func lagPause(took time.Duration) time.Duration { return min(99*took, lagPauseMa
 func (b *Broker) remember() {
 	tick := time.NewTicker(api.HistoryStep)
 	defer tick.Stop()
+	stopWatching := b.watchProcess()
+	defer stopWatching()
 	var nextLags time.Time
 	for {
 		began := time.Now()

@@ -47,6 +47,14 @@ const (
 	LagTime         Measure = "lag-time" // ms that the oldest of them has been in the log
 )
 
+// The measures of a broker's process. A limit is 0 if the use is not known.
+const (
+	CPUUsed     Measure = "cpu-used" // thousandths of a core
+	CPULimit    Measure = "cpu-limit"
+	MemoryUsed  Measure = "memory-used" // resident bytes
+	MemoryLimit Measure = "memory-limit"
+)
+
 // Series is one measure of one broker, topic or group as one broker saw it.
 type Series struct {
 	Broker BrokerID

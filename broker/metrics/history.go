@@ -34,6 +34,7 @@ type history struct {
 
 	readers map[ReaderKey]*readerLines
 	sample  atomic.Pointer[func() map[ReaderKey]ReaderSample]
+	process atomic.Pointer[func() Process]
 }
 
 type seriesKey struct {
@@ -95,7 +96,7 @@ type Disk struct{ Free, Total int64 }
 // Remember adds a point to all series. It is called every api.HistoryStep.
 func (s *Set) Remember(now time.Time, disk Disk, lags []Lag) {
 	h := &s.history
-	samples := h.sampleReaders()
+	samples, process := h.sampleReaders(), h.sampleProcess()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.rings == nil {
@@ -141,6 +142,7 @@ func (s *Set) Remember(now time.Time, disk Disk, lags []Lag) {
 	h.appends = buckets
 	h.put(seriesKey{kind: api.ResourceCluster, measure: api.DiskFree}, float64(max(disk.Free, 0)))
 	h.put(seriesKey{kind: api.ResourceCluster, measure: api.DiskTotal}, float64(max(disk.Total, 0)))
+	h.putProcess(process, rate)
 	h.putLags(lags, max(elapsed, 0.001))
 	h.putReaders(samples)
 }

@@ -1588,7 +1588,8 @@ type Series struct {
 	// Of a group's series.
 	Topic string `protobuf:"bytes,3,opt,name=topic,proto3" json:"topic,omitempty"`
 	// Rates are per second: "produced-bytes", "produced-records", "consumed-bytes", "consumed-records", "refusals". Others:
-	// "append-time" (µs, 99 of 100 took less), "disk-free", "disk-total" (bytes), "lag" (records), "lag-time" (ms).
+	// "append-time" (µs, 99 of 100 took less), "disk-free", "disk-total" (bytes), "lag" (records), "lag-time" (ms),
+	// "cpu-used", "cpu-limit" (thousandths of a core), "memory-used", "memory-limit" (bytes).
 	Measure string `protobuf:"bytes,4,opt,name=measure,proto3" json:"measure,omitempty"`
 	// The newest is the last. None: always 0.
 	Points        []int64 `protobuf:"varint,5,rep,packed,name=points,proto3" json:"points,omitempty"`
