@@ -181,15 +181,25 @@ func (m *Message) setExpiry(expires int64, r *record.Record, foreign bool) {
 	}
 }
 
-// storedEnvelope returns nil unless the record has a valid EnvelopeHeader. Any producer can write one.
-func storedEnvelope(queue Name, r *record.Record) *Message {
-	b, _ := r.Header(EnvelopeHeader)
+// ParseEnvelope decodes the value of an EnvelopeHeader, or returns nil if it is invalid. A routing key that equals
+// likelyKey costs no allocation.
+func ParseEnvelope(b []byte, likelyKey string) *Message {
 	if len(b) == 0 || len(b) > envelopeBytes || b[0] != envelopeVersion {
 		return nil
 	}
 	reader := Reader{Rest: b[1:]}
-	m := reader.envelope(queue.Name)
+	m := reader.envelope(likelyKey)
 	if reader.Err != nil || len(reader.Rest) > 0 {
+		return nil
+	}
+	return m
+}
+
+// storedEnvelope returns nil unless the record has a valid EnvelopeHeader. Any producer can write one.
+func storedEnvelope(queue Name, r *record.Record) *Message {
+	b, _ := r.Header(EnvelopeHeader)
+	m := ParseEnvelope(b, queue.Name)
+	if m == nil {
 		return nil
 	}
 	if m.Expiration != "" && !ValidExpiration(m.Expiration) {

@@ -2,32 +2,19 @@ package rabbithttp
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/base64"
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/mqadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 )
 
-// propertiesKey tells the bindings between two objects apart: the escaped routing key, and a hash of any arguments.
-func propertiesKey(b mq.Binding) string {
-	key := strings.ReplaceAll(url.QueryEscape(b.Key), "~", "%7E")
-	if len(b.Arguments) == 0 {
-		return cmp.Or(key, "~")
-	}
-	sum := sha256.Sum256([]byte(mqadmin.Table(b.Arguments).String()))
-	return key + "~" + base64.RawURLEncoding.EncodeToString(sum[:9])
-}
-
 func bindingJSON(b mq.Binding) object {
 	return object{"vhost": b.VHost, "source": b.Source, "destination": b.Destination,
 		"destination_type": mqadmin.DestinationType(b), "routing_key": b.Key, "arguments": mqadmin.Table(b.Arguments),
-		"properties_key": propertiesKey(b)}
+		"properties_key": mqadmin.PropertiesKey(b)}
 }
 
 // bindings selects from all bindings, including those of the default exchange.
@@ -75,7 +62,7 @@ func (q *request) connects(b mq.Binding) bool {
 func (q *request) binding() (mq.Binding, error) {
 	list, err := q.bindings(q.connects)
 	key := q.PathValue("key")
-	i := slices.IndexFunc(list, func(b mq.Binding) bool { return propertiesKey(b) == key })
+	i := slices.IndexFunc(list, func(b mq.Binding) bool { return mqadmin.PropertiesKey(b) == key })
 	if i < 0 {
 		i = slices.IndexFunc(list, func(b mq.Binding) bool { return b.Key == key && len(b.Arguments) == 0 })
 	}
@@ -97,7 +84,7 @@ func postBinding(q *request) (any, error) {
 	}
 	b := mq.Binding{VHost: q.vhost, Source: q.exchange().Name, Destination: q.name().Name,
 		ToExchange: q.PathValue("kind") == "e", Key: body.Key, Arguments: mq.Table(body.Arguments)}
-	location := url.PathEscape(b.Destination) + "/" + url.QueryEscape(propertiesKey(b))
+	location := url.PathEscape(b.Destination) + "/" + url.QueryEscape(mqadmin.PropertiesKey(b))
 	return &reply{status: http.StatusCreated, header: map[string]string{"Location": location}}, q.Create(q.ctx, b)
 }
 

@@ -3,7 +3,10 @@ package mqadmin
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/base64"
 	"maps"
+	"net/url"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -143,10 +146,21 @@ func DestinationType(b mq.Binding) string {
 	return kindQueue
 }
 
+// PropertiesKey tells the bindings between two objects apart: the escaped routing key, and a hash of any arguments.
+func PropertiesKey(b mq.Binding) string {
+	key := strings.ReplaceAll(url.QueryEscape(b.Key), "~", "%7E")
+	if len(b.Arguments) == 0 {
+		return cmp.Or(key, "~")
+	}
+	sum := sha256.Sum256([]byte(Table(b.Arguments).String()))
+	return key + "~" + base64.RawURLEncoding.EncodeToString(sum[:9])
+}
+
 // predeclared are the exchanges that every virtual host has, besides the default one.
 var predeclared = []string{"amq.direct", "amq.fanout", "amq.headers", "amq.match", "amq.rabbitmq.trace", "amq.topic"}
 
-func reserved(name string) bool { return name == "" || strings.HasPrefix(name, "amq.") }
+// Reserved reports whether only the broker can create an exchange or a queue with this name.
+func Reserved(name string) bool { return name == "" || strings.HasPrefix(name, "amq.") }
 
 // Export returns the definitions of a virtual host, or of all if vhost is empty. It omits passwords, and queues that
 // are exclusive or have generated names.
@@ -180,7 +194,7 @@ func (a Admin) Export(ctx context.Context, vhost string) (*File, error) {
 		return p
 	})
 	for _, e := range d.Exchanges {
-		if !reserved(e.Name.Name) {
+		if !Reserved(e.Name.Name) {
 			common := Queue{in(e.Name.VHost), e.Name.Name, new(Bool(e.Durable)), Bool(e.AutoDelete), Table(e.Arguments),
 				e.Type}
 			f.Exchanges = append(f.Exchanges, Exchange{common, Bool(e.Internal)})
@@ -188,7 +202,7 @@ func (a Admin) Export(ctx context.Context, vhost string) (*File, error) {
 	}
 	exported := map[mq.Name]bool{}
 	for _, q := range d.Queues {
-		if exported[q.Name] = !q.Exclusive && !reserved(q.Name.Name); exported[q.Name] {
+		if exported[q.Name] = !q.Exclusive && !Reserved(q.Name.Name); exported[q.Name] {
 			f.Queues = append(f.Queues, Queue{in(q.Name.VHost), q.Name.Name, new(Bool(q.Durable)), Bool(q.AutoDelete),
 				ArgumentsOf(q.QueueDefinition), ""})
 		}
