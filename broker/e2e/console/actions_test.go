@@ -41,6 +41,7 @@ func actionCases(mirrorSource string) []actionCase {
 	f := strings.Fields
 	password := []string{"password", actionSecret, "password-again", actionSecret}
 	reader := f("topic act-queue kind subscription reader act-billing")
+	binding := f("exchange act-events kind queue destination act-queue key order.*")
 	return []actionCase{
 		{name: "create-topic", audited: "CreateTopic", fields: f("topic act-log partitions 1")},
 		{name: "alter-topic", audited: "AlterTopic", fields: f("topic act-log settings retention.ms=3600000")},
@@ -59,6 +60,13 @@ func actionCases(mirrorSource string) []actionCase {
 		{name: "delete-reader", audited: "AlterReader", fields: reader},
 		{name: "purge-queue", audited: "PurgeQueue", fields: f("queue act-queue")},
 		{name: "redrive", audited: "Redrive", fields: f("queue act-queue.dead")},
+
+		{name: "create-exchange", audited: "DeclareExchange", fields: f("exchange act-events type topic")},
+		{name: "create-binding", audited: "AlterBinding", fields: binding},
+		{name: "delete-binding", audited: "AlterBinding", fields: binding},
+		{name: "delete-exchange", audited: "DeleteExchange", fields: f("exchange act-events")},
+		{name: "create-policy", audited: "AlterPolicy", fields: f(`policy act pattern ^none definition {"max-length":9}`)},
+		{name: "delete-policy", audited: "AlterPolicy", fields: f("policy act")},
 
 		{name: "pause-table", audited: "AlterReader", fields: f("topic act-table"), found: runningTable},
 		{name: "resume-table", audited: "ResumeTable", fields: f("topic act-table")},

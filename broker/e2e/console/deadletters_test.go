@@ -128,6 +128,6 @@ func testDeadLetterExchange(s suite) {
 	}
 	root.shows("/queue?name=parking-routed", ">1 dead letter<", "name=parked-here")
 	root.shows("/queue?name=parked-here", "<b>2</b> ready", "name=parking-routed", "name=parking-default",
-		">rejected<")
+		">Rejected by a consumer<")
 	root.shows("/queue?name=parked-elsewhere", "!is a dead-letter queue")
 }

@@ -64,7 +64,7 @@ var publishActions = []action{
 		Fields: []field{
 			{Name: "exchange", Label: "Exchange", Kind: "text", Optional: true,
 				Hint: "Empty: the default exchange, which routes to the queue that the routing key names."},
-			{Name: "vhost", Label: "Virtual host", Kind: "text", Optional: true, Hint: "Empty: the default one."},
+			vhostField,
 			{Name: "routing-key", Label: "Routing key", Kind: "exact", Optional: true}, messageValueField, messageHeadersField},
 	},
 	{

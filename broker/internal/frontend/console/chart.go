@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/admin/overview"
@@ -14,92 +13,97 @@ import (
 type chart struct {
 	Title     string
 	Now, Peak string
-	Span      string // how much time the line is about
-	Line      string // an SVG path within chartWidth and chartHeight
-	Area      string // the same, closed at the bottom
-	Alarming  bool
+	// Span is how much time the line is about, and HalfSpan the label of the middle of that axis.
+	Span, HalfSpan string
+	// Top and Middle are the labels of the vertical axis. They are empty if the line never leaves 0.
+	Top, Middle string
+	Line        string // an SVG path within chartWidth and chartHeight
+	Area        string // the same, closed at the bottom
+	Alarming    bool
+	// StepMs is the time from one dot of the line to the next, and SpanMs is Span.
+	StepMs, SpanMs int64
+
+	unit chartUnit
+	dots []int64 // the newest first
 }
 
 const (
 	chartWidth  = 240
 	chartHeight = 48
+	// chartDots is the number of dots from which points are grouped, because more cannot be told apart.
+	chartDots = 120
 )
 
-// spans are the lengths that a chart can have, in points. A cluster that has just begun is shown close up.
-var spans = []struct {
-	points int
-	text   string
-}{{60, "5 minutes"}, {180, "15 minutes"}, {360, "30 minutes"}, {api.HistoryPoints, "hour"}}
+// chart is newChart in the range that the request has chosen.
+func (q *request) chart(title string, points []int64, unit chartUnit) chart {
+	return newChart(title, points, unit, q.FormValue("range"))
+}
 
-// newChart draws a line whose last point is now. format writes its values. A negative point is unknown, and
+// newChart draws a line whose last point is now, in the range that rangeFor returns. A negative point is unknown, and
 // leaves a gap.
-func newChart(title string, points []int64, format func(int64) string) chart {
-	span := spans[len(spans)-1]
-	for _, s := range spans {
-		if len(points) <= s.points {
-			span = s
-			break
-		}
-	}
-	c := chart{Title: title, Span: "last " + span.text, Now: format(0), Peak: format(0)}
+func newChart(title string, points []int64, unit chartUnit, rangeKey string) chart {
+	r := rangeFor(rangeKey, len(points))
+	points = points[max(len(points)-r.points, 0):]
+	group := max(1, r.points/chartDots)
+	c := chart{Title: title, Span: r.text, HalfSpan: r.half, Now: unit.format(0), Peak: unit.format(0), unit: unit,
+		StepMs: int64(group) * api.HistoryStep.Milliseconds(), SpanMs: int64(r.points) * api.HistoryStep.Milliseconds()}
 	if len(points) == 0 {
 		return c
 	}
-	known := func(n int64) string {
-		if n < 0 {
-			return "–"
-		}
-		return format(n)
+	for end := len(points); end > 0; end -= group { // a dot is the highest of its points, so that no peak is lost
+		c.dots = append(c.dots, slices.Max(points[max(end-group, 0):end]))
 	}
 	peak := slices.Max(points)
-	c.Now, c.Peak = known(last(points)), known(peak)
-	c.Line, c.Area = chartPaths(points, span.points, peak)
+	top := unit.top(peak)
+	c.Now, c.Peak = c.text(last(points)), c.text(peak)
+	if peak > 0 || unit.limit > 0 {
+		c.Top, c.Middle = unit.format(top), unit.format(top/2)
+	}
+	c.draw(top)
 	return c
 }
 
-// chartPaths draws points at the right end of a chart that has room for so many.
-func chartPaths(points []int64, room int, peak int64) (line, area string) {
-	const dots = 120 // more cannot be told apart
-	group, step := max(1, room/dots), float64(chartWidth)/float64(room-1)
+func (c chart) text(value int64) string {
+	if value < 0 {
+		return "–"
+	}
+	return c.unit.format(value)
+}
+
+// Values has the text of each dot for the page's script, the newest first and with bars between them.
+func (c chart) Values() string {
+	texts := make([]string, len(c.dots))
+	for i, dot := range c.dots {
+		texts[i] = c.text(dot)
+	}
+	return strings.Join(texts, "|")
+}
+
+// draw sets the paths. The newest dot is at the right end.
+func (c *chart) draw(top int64) {
 	var run strings.Builder // the dots since the last gap
 	var firstX, lastX float64
 	endRun := func() {
 		if run.Len() > 0 {
-			line += run.String()
-			area += fmt.Sprintf("%sL%.1f %dL%.1f %dZ", run.String(), lastX, chartHeight, firstX, chartHeight)
+			c.Line += run.String()
+			c.Area += fmt.Sprintf("%sL%.1f %dL%.1f %dZ", run.String(), lastX, chartHeight, firstX, chartHeight)
 			run.Reset()
 		}
 	}
-	for i := 0; i < len(points); i += group {
-		end := min(i+group, len(points))
-		high := slices.Max(points[i:end])
-		if high < 0 {
+	for i, dot := range c.dots {
+		if dot < 0 {
 			endRun()
 			continue
 		}
-		lastX = max(0, chartWidth-float64(len(points)-end)*step)
+		lastX = chartWidth * (1 - float64(int64(i)*c.StepMs)/float64(c.SpanMs))
 		verb := "L"
 		if run.Len() == 0 {
 			verb, firstX = "M", lastX
 		}
-		fmt.Fprintf(&run, "%s%.1f %.1f", verb, lastX, chartHeight-1-float64(high)/float64(max(peak, 1))*(chartHeight-4))
+		fmt.Fprintf(&run, "%s%.1f %.1f", verb, lastX, chartHeight*(1-float64(dot)/float64(top)))
 	}
 	endRun()
-	return line, area
 }
-
-func perSecond(format func(int64) string) func(int64) string {
-	return func(n int64) string { return format(n) + "/s" }
-}
-
-func microseconds(n int64) string {
-	if n == 0 {
-		return "–"
-	}
-	return durationOf(time.Duration(n) * time.Microsecond)
-}
-
-func milliseconds(n int64) string { return durationOf(time.Duration(n) * time.Millisecond) }
 
 // history finds series by what they measure.
 type history []api.Series

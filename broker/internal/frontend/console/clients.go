@@ -31,6 +31,19 @@ func byteRateOf(r rate.Reading) string { return bytesOf(int64(r.PerSecond+0.5)) 
 // connectionFilters are the parameters of /clients besides find and page.
 var connectionFilters = []string{"protocol", "user", "address", "broker", "order"}
 
+// connectionColumns have the keys of clients.Order.
+var connectionColumns = []listColumn{
+	{Key: "address", Title: "Address"},
+	{Key: "protocol", Title: "Protocol"},
+	{Key: "user", Title: "User"},
+	{Key: "client", Title: "Client"},
+	{Key: "software", Title: "Software", Wide: true},
+	{Key: "broker", Title: "Broker", Number: true, Wide: true},
+	{Key: "in", Title: "In", Number: true, Wide: true},
+	{Key: "out", Title: "Out", Number: true, Wide: true},
+	{Key: "age", Title: "Age", Number: true, Wide: true},
+}
+
 // flagOfFilter returns the flag of connection list for a filter. The flag --user is the command's own login.
 func flagOfFilter(name string) string {
 	if name == "user" {
@@ -45,13 +58,18 @@ type clientsView struct {
 	Rows     []connectionRow
 	Form     form
 	Filtered bool
-	// Path is the page with its filters, for the pager, and AnyProtocol the same with find and without a protocol.
-	Path, AnyProtocol string
+	// AnyProtocol is the page with all of its filters but the protocol.
+	AnyProtocol string
 	// Cut says that more connections match than the pages can reach.
-	Cut     bool
-	Orders  []option
-	Command string
+	Cut bool
+	// Open and Closed divide Matched.
+	Open, Closed int
+	Order        listOrder
+	Command      string
 }
+
+// OpenOf counts the open connections of a protocol.
+func (*clientsView) OpenOf(p clients.ProtocolCount) int { return p.Connections - p.Closed }
 
 // connectionsRequest returns the request for the filters in a page's address.
 func connectionsRequest(q *request) (req clients.ListRequest, f form, err error) {
@@ -83,11 +101,14 @@ func clientsPage(q *request) (any, string, error) {
 		return nil, "", err
 	}
 	v := &clientsView{List: list, Form: f, Filtered: f["find"] != "", Cut: list.Matched > clients.MaxLimit,
-		Orders: []option{{string(clients.ByTraffic), "Busiest first"}, {string(clients.ByNewest), "Newest first"},
-			{string(clients.ByOldest), "Oldest first"}}}
+		Order: orderOf(q, connectionColumns, ""), AnyProtocol: q.relink("protocol", "", "page", "")}
+	for _, p := range list.Protocols {
+		v.Open += v.OpenOf(p)
+		v.Closed += p.Closed
+	}
 	v.Pager = pagerOfPrefix(len(list.Connections), list.Matched, f["find"])
 	v.Rows = connectionRows(list.Connections[max(v.From-1, 0):v.To])
-	v.linkFilters()
+	v.repeatFilters()
 	return v, "", nil
 }
 
@@ -101,24 +122,19 @@ func pagerOfPrefix(length, total int, find string) Pager {
 	return p
 }
 
-// linkFilters sets the links and the command that repeat the page's filters.
-func (v *clientsView) linkFilters() {
+// repeatFilters sets the command that has the page's filters.
+func (v *clientsView) repeatFilters() {
 	words := []string{"connection", "list"}
-	var pairs []any
 	for _, name := range connectionFilters {
 		if value := v.Form[name]; value != "" {
-			pairs, words = append(pairs, name, value), append(words, "--"+flagOfFilter(name)+"="+value)
+			words = append(words, "--"+flagOfFilter(name)+"="+value)
 			v.Filtered = v.Filtered || name != "order"
 		}
 	}
 	if v.Find != "" {
 		words = append(words, "--find="+v.Find)
 	}
-	v.Path, v.Command = link("/clients", pairs...), command(words...)
-	if v.Form["protocol"] != "" {
-		pairs = pairs[2:] // it is the first of the filters
-	}
-	v.AnyProtocol = link("/clients", append(pairs, "find", v.Find)...)
+	v.Command = command(words...)
 }
 
 type connectionView struct {

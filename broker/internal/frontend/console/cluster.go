@@ -40,16 +40,12 @@ type rack struct {
 
 type brokerCard struct {
 	api.BrokerStatus
-	Self                bool
-	Emptied             bool // or being emptied
-	State               string
-	Good                bool
-	DiskFree, DiskTotal int64
-	DiskUsed            int64
+	Self    bool
+	Emptied bool // or being emptied
+	State   string
+	Good    bool
+	Gauges  []gauge
 }
-
-// DiskPercent is the used share of the disk.
-func (c brokerCard) DiskPercent() int64 { return 100 * c.DiskUsed / max(c.DiskTotal, 1) }
 
 var brokerStates = map[api.BrokerState]string{
 	api.BrokerAlive: "online", api.BrokerFailed: "unreachable", api.BrokerLeft: "stopped",
@@ -92,42 +88,47 @@ func clusterPage(q *request) (any, string, error) {
 	v := &clusterView{ClusterStatus: st, Storage: storage, Mirrors: mirrors, Command: command("cluster", "status")}
 	v.OfTenant = q.ofTenant()
 	v.LinkTenants = q.who != api.Anonymous && tenancy.Of(q.who.Name) == tenancy.Default
-	v.Charts = []chart{
-		newChart("Produced", h.sum(api.ProducedBytes, nil), perSecond(bytesOf)),
-		newChart("Consumed", h.sum(api.ConsumedBytes, nil), perSecond(bytesOf)),
-		newChart("Produce latency, p99", h.most(api.AppendTime, nil), microseconds),
-		newChart("Refused requests", h.sum(api.Refusals, nil), perSecond(countOf[int64])),
-	}
-	v.Charts[3].Alarming = last(h.sum(api.Refusals, nil)) > 0
-	if tenancy.Of(q.who.Name) != tenancy.Default {
-		v.Charts = v.Charts[:2] // the others are not recorded by tenant
-	}
+	v.Charts = q.trafficCharts(h)
 	v.Racks = racksOf(&st, h)
 	v.Findings = findingsOf(&st, concerns)
 	return v, "", nil
 }
 
+// trafficCharts takes the history of the cluster, or of one broker.
+func (q *request) trafficCharts(h history) []chart {
+	charts := []chart{
+		q.chart("Produced", h.sum(api.ProducedBytes, nil), inBytesPerSecond),
+		q.chart("Consumed", h.sum(api.ConsumedBytes, nil), inBytesPerSecond),
+	}
+	if q.ofTenant() { // the others are not recorded by tenant
+		return charts
+	}
+	refusals := q.chart("Refused requests", h.sum(api.Refusals, nil), inCountPerSecond)
+	refusals.Alarming = last(h.sum(api.Refusals, nil)) > 0
+	return append(charts, q.chart("Produce latency, p99", h.most(api.AppendTime, nil), inMicroseconds), refusals)
+}
+
+// cardOf takes the history of the broker.
+func cardOf(st *api.ClusterStatus, b api.BrokerStatus, h history) brokerCard {
+	card := brokerCard{
+		BrokerStatus: b, Self: b.ID == st.Self, State: brokerStates[b.State], Good: b.State == api.BrokerAlive,
+		Emptied: b.State == api.BrokerDraining || b.State == api.BrokerDrained, Gauges: gaugesOf(h),
+	}
+	if card.Good && isSetAside(st, b.ID) {
+		card.State, card.Good = "set aside", false
+	}
+	return card
+}
+
 func racksOf(st *api.ClusterStatus, h history) []rack {
 	var racks []rack
 	for _, b := range st.Brokers {
-		of := func(m api.Measure) int64 {
-			return last(h.sum(m, func(s *api.Series) bool { return s.Broker == b.ID }))
-		}
-		card := brokerCard{
-			BrokerStatus: b, Self: b.ID == st.Self, State: brokerStates[b.State], Good: b.State == api.BrokerAlive,
-			Emptied:  b.State == api.BrokerDraining || b.State == api.BrokerDrained,
-			DiskFree: of(api.DiskFree), DiskTotal: of(api.DiskTotal),
-		}
-		if card.Good && isSetAside(st, b.ID) {
-			card.State, card.Good = "set aside", false
-		}
-		card.DiskUsed = max(0, card.DiskTotal-card.DiskFree)
 		i := slices.IndexFunc(racks, func(r rack) bool { return r.Name == b.Rack })
 		if i < 0 {
 			i = len(racks)
 			racks = append(racks, rack{Name: b.Rack})
 		}
-		racks[i].Brokers = append(racks[i].Brokers, card)
+		racks[i].Brokers = append(racks[i].Brokers, cardOf(st, b, h.ofBroker(b.ID)))
 	}
 	slices.SortFunc(racks, func(x, y rack) int { return cmp.Compare(x.Name, y.Name) })
 	return racks

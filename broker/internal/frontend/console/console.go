@@ -8,7 +8,9 @@
 //	menu.go      the two levels of the menu
 //	flow.go, flowrouting.go, flowgraph.go   the flow diagram: its facts, its exchanges and its layout
 //	readers.go, reader.go, readercharts.go  the lists of readers, the page of one, and its last hour
-//	chart.go, format.go   the last hour as a line; numbers as people read them
+//	pager.go, sorting.go  how a list is searched, sorted and cut into pages
+//	records.go, recordscan.go, recordpages.go   the page of records, how it reads a partition, and its neighbours
+//	chart.go, chartaxis.go, format.go           the last hour as a line, its axes, and numbers as people read them
 //
 // Each of the other files has the pages or the actions of one subject.
 //

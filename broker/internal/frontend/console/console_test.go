@@ -120,7 +120,7 @@ func TestChartsFit(t *testing.T) {
 		for i := range points {
 			points[i] = int64(i * i)
 		}
-		c := newChart("", points, countOf[int64])
+		c := newChart("", points, inCount, "")
 		if dots := strings.Count(c.Line, "L") + strings.Count(c.Line, "M"); dots > 181 || strings.Contains(c.Line, "-") ||
 			n > 0 && !strings.Contains(c.Line, "M") {
 			t.Errorf("%d points: %d dots: %s", n, dots, c.Line)

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,21 @@ const (
 	// redriveTime bounds one redrive. Another one moves the remaining messages.
 	redriveTime = 20 * time.Second
 )
+
+// brokerReasons explains the reasons that brokers write into dead letters, in Flotilla's and in RabbitMQ's words.
+var brokerReasons = map[string]string{
+	"deliveries":     "Reached the delivery limit without an acknowledgement",
+	"delivery_limit": "Reached the delivery limit without an acknowledgement",
+	"expired":        "Expired in the queue",
+	"rejected":       "Rejected by a consumer",
+	"length":         "The queue was at its length limit",
+	"maxlen":         "The queue was at its length limit",
+}
+
+// reasonOf returns the reason of a dead letter for people. A consumer's own reason stays as it is.
+func reasonOf(stored string) string {
+	return cmp.Or(brokerReasons[stored], shortened(stored, shortRunes))
+}
 
 // deadLetters is what a page shows about the dead letters of one queue.
 type deadLetters struct {

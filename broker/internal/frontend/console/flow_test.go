@@ -107,7 +107,7 @@ func TestFlowIsBounded(t *testing.T) {
 }
 
 func TestUnknownPointsLeaveGaps(t *testing.T) {
-	c := newChart("", []int64{1, 2, -1, 3, 4, -1}, perSecond(countOf[int64]))
+	c := newChart("", []int64{1, 2, -1, 3, 4, -1}, inCountPerSecond, "")
 	if strings.Count(c.Line, "M") != 2 || strings.Count(c.Area, "Z") != 2 || c.Now != "–" || c.Peak != "4/s" {
 		t.Errorf("%+v", c)
 	}

@@ -24,7 +24,7 @@ var functions = template.FuncMap{
 	"time": timeOf, "age": ageOf, "host": hostOfMember, "version": func() string { return version },
 	"plural": func(n any, noun string) string { return plural(integerOf(n), noun) },
 	"link":   link, "join": joinIDs, "dict": dict, "shown": topicname.Shown, "setting": input.ShownSetting,
-	"millis": millisOf,
+	"millis": millisOf, "reason": reasonOf,
 }
 
 // countOf writes 1234567 as 1,234,567; what is not known is a dash.

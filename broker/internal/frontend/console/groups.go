@@ -12,6 +12,7 @@ import (
 
 type groupsView struct {
 	Pager
+	Order   listOrder
 	Rows    []groupRow
 	Command string
 }
@@ -22,12 +23,15 @@ type groupRow struct {
 	Time  time.Duration
 	Trend trend
 	Chart chart
+	peak  int64 // of the lag in the chart
 }
 
 // trend says whether a group catches up.
 type trend struct {
 	Text  string
 	Grows bool
+	// perMinute is the growth in records, if it grows.
+	perMinute int64
 }
 
 // keepsUp is how far behind a group may be and still keep up: between two commits there is always some lag.
@@ -38,17 +42,17 @@ func trendOf(lag []int64, behind time.Duration) trend {
 		return trend{}
 	}
 	if behind >= 0 && behind < keepsUp {
-		return trend{"keeping up", false}
+		return trend{Text: "keeping up"}
 	}
 	now := last(lag)
 	switch perMinute, grows := overview.Growth(lag); {
 	case grows:
-		return trend{fmt.Sprintf("grows by %s a minute", countOf(int64(perMinute))), true}
+		return trend{fmt.Sprintf("grows by %s a minute", countOf(int64(perMinute))), true, int64(perMinute)}
 	case perMinute < 0 && -perMinute*60*24*7 > float64(now):
 		left := (time.Duration(float64(now)/-perMinute*60) * time.Second).Truncate(time.Second) + time.Second
-		return trend{"catches up in " + durationOf(left), false}
+		return trend{Text: "catches up in " + durationOf(left)}
 	}
-	return trend{"stays", false}
+	return trend{Text: "stays"}
 }
 
 func groupsPage(q *request) (any, string, error) {
@@ -61,11 +65,11 @@ func groupsPage(q *request) (any, string, error) {
 		return nil, "", err
 	}
 	byGroup := historiesByName(series)
-	rows := groupRows(all, byGroup)
-	v := &groupsView{Command: command("group", "list")}
-	v.Rows, v.Pager = choose(q, rows, func(r groupRow) string { return r.Group })
+	all = matching(q, all, func(g api.GroupSummary) string { return g.Group })
+	v := &groupsView{Order: orderOf(q, groupColumns, furthestBehind), Command: command("group", "list")}
+	v.Rows, v.Pager = pageOf(q, sortGroups(v.Order, groupRows(all, byGroup)))
 	for i := range v.Rows {
-		v.Rows[i].Chart = newChart("Lag", byGroup[v.Rows[i].Group].sum(api.Lag, nil), countOf[int64])
+		v.Rows[i].Chart = newChart("Lag", byGroup[v.Rows[i].Group].sum(api.Lag, nil), inCount, "")
 	}
 	return v, "", nil
 }
@@ -87,12 +91,13 @@ func groupRows(all []api.GroupSummary, byGroup map[string]history) []groupRow {
 			GroupSummary: g, Lag: last(lag), Time: time.Duration(last(h.most(api.LagTime, nil))) * time.Millisecond,
 		}
 		rows[i].Trend = trendOf(lag, rows[i].Time)
+		if len(lag) > 0 {
+			rows[i].peak = slices.Max(lag)
+		}
 		if len(h) == 0 {
-			rows[i].Lag, rows[i].Time = -1, -1 // it is new, has committed nothing, or is not sampled
+			rows[i].Lag, rows[i].Time, rows[i].peak = -1, -1, -1 // it is new, has committed nothing, or is not sampled
 		}
 	}
-	// Who is furthest behind comes first.
-	slices.SortStableFunc(rows, func(x, y groupRow) int { return cmp.Compare(y.Time, x.Time) })
 	return rows
 }
 
@@ -163,8 +168,8 @@ func groupPage(q *request) (any, string, error) {
 	}
 	lag := endingAt(h.sum(api.Lag, nil), v.Lag)
 	v.Trend = trendOf(lag, v.Time)
-	v.Charts = []chart{newChart("Lag in records", lag, countOf[int64]),
-		newChart("Lag in time", endingAt(h.most(api.LagTime, nil), v.Time.Milliseconds()), milliseconds)}
+	v.Charts = []chart{q.chart("Lag in records", lag, inCount),
+		q.chart("Lag in time", endingAt(h.most(api.LagTime, nil), v.Time.Milliseconds()), inMilliseconds)}
 	for _, m := range v.Members {
 		if t := stuck[m.MemberID]; t != nil {
 			v.Stuck = append(v.Stuck, *t)

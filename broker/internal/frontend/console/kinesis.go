@@ -98,8 +98,8 @@ func kinesisStreamPage(q *request, name string) (any, string, error) {
 	defer cancel()
 	shards := streams.Shards(ctx, b, s)
 	v := &kinesisView{Stream: new(kinesisStreamOf(s, shards)), Command: command("topic", "shards", name), Charts: []chart{
-		newChart("Written", history(series).sum(api.ProducedBytes, nil), perSecond(bytesOf)),
-		newChart("Read", history(series).sum(api.ConsumedBytes, nil), perSecond(bytesOf)),
+		q.chart("Written", history(series).sum(api.ProducedBytes, nil), inBytesPerSecond),
+		q.chart("Read", history(series).sum(api.ConsumedBytes, nil), inBytesPerSecond),
 	}}
 	shards, v.Pager = choose(q, shards, func(sh streams.ShardStatus) string { return sh.ID.String() })
 	for _, sh := range shards {

@@ -265,6 +265,7 @@ var actions = slices.Concat(
 	topicActions,
 	groupActions,
 	queueActions,
+	routingActions,
 	readerActions,
 	tableActions,
 	mqttActions,

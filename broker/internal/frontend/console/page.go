@@ -31,6 +31,7 @@ type page struct {
 
 var pages = []page{
 	{path: "/{$}", title: "Cluster", tab: "/", template: "cluster", every: time.Second, look: clusterPage},
+	{path: "/broker", title: "Broker", tab: "/", template: "broker", every: 2 * time.Second, look: brokerPage},
 	{path: "/clients", title: "Connections", tab: "/clients", template: "clients", every: 5 * time.Second,
 		look: clientsPage},
 	{path: "/connection", title: "Connection", tab: "/clients", template: "connection", every: 2 * time.Second,
@@ -80,10 +81,12 @@ type layout struct {
 	EveryMs  int64
 	User     string // who is logged in, with a password or a certificate
 	CanWrite bool
-	Data     any
-	Error    string
-	Why      string // the page that explains a refusal
-	Retry    bool   // the error may pass by itself
+	// Ranges returns the links that choose the range of the page's charts.
+	Ranges func() []menuEntry
+	Data   any
+	Error  string
+	Why    string // the page that explains a refusal
+	Retry  bool   // the error may pass by itself
 }
 
 //go:embed pages
@@ -169,7 +172,7 @@ func (c *Console) hold(ctx context.Context, tag string, get func() *made) *made 
 
 func (c *Console) render(q *request, p page, data any, err error) (status int, body []byte) {
 	l := layout{Title: p.title, Menu: menuOf(p, q.ofTenant()), EveryMs: p.every.Milliseconds(),
-		CanWrite: q.mode == Full, Data: data}
+		CanWrite: q.mode == Full, Ranges: q.rangeLinks, Data: data}
 	if live, ok := data.(interface{ Every() time.Duration }); ok {
 		l.EveryMs = live.Every().Milliseconds()
 	}

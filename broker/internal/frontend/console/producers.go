@@ -75,7 +75,7 @@ func addProducerCharts(q *request, topic string, rows []producerRow) {
 		}
 	}
 	for name, h := range histories {
-		byName[name][0].Chart = new(newChart("Written", h.sum(api.ProducedBytes, nil), perSecond(bytesOf)))
+		byName[name][0].Chart = new(newChart("Written", h.sum(api.ProducedBytes, nil), inBytesPerSecond, ""))
 	}
 }
 

@@ -13,12 +13,6 @@ import (
 	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
-type queuesView struct {
-	Pager
-	Rows    []queueRow
-	Command string
-}
-
 type queueRow struct {
 	Name string
 	queueCounts
@@ -48,37 +42,11 @@ func countQueue(ctx context.Context, b Broker, queue api.QueueRef) queueCounts {
 	return queueCounts{c, max(0, time.Since(c.Oldest).Truncate(time.Millisecond))}
 }
 
-func queuesPage(q *request) (any, string, error) {
-	all, err := readers.Queues(q.Context(), whole(q.broker))
-	if err != nil {
-		return nil, "", err
-	}
-	v := &queuesView{Command: command("queue", "list")}
-	nameOf := func(r api.QueueRef) string { return cmp.Or(r.Subscription, r.Queue) }
-	var refs []api.QueueRef
-	refs, v.Pager = choose(q, all, func(r api.QueueRef) string { return bothNames(nameOf(r)) })
-	stops, err := q.stopsOf(refs...)
-	if err != nil {
-		return nil, "", err
-	}
-	v.Rows = make([]queueRow, len(refs))
-	eachOf(q.Context(), len(refs), func(ctx context.Context, i int) {
-		v.Rows[i] = queueRow{Name: nameOf(refs[i]), queueCounts: unknownCounts, Reader: stops[refs[i]]}
-		if stops[refs[i]].Stops&readers.StopOffline == 0 {
-			v.Rows[i].queueCounts = countQueue(ctx, q.broker, refs[i])
-		}
-	})
-	for i, d := range q.deadLettersOf(refs...) {
-		v.Rows[i].DeadLetters = d
-	}
-	return v, "", nil
-}
-
 type queueView struct {
 	queueRow
 	Producers producersView
 	Troubles  []trouble
-	Sent      chart
+	Charts    []chart
 	History   readerChartsView
 	Topic     string // that has its messages
 	Offline   bool   // the page has no figures
@@ -134,7 +102,7 @@ func queuePage(q *request) (any, string, error) {
 	if err != nil {
 		return nil, name, err
 	}
-	v.Sent = newChart("Sent", history(series).sum(api.ProducedRecords, nil), perSecond(countOf[int64]))
+	v.Charts = append(v.History.Charts, q.chart("Sent", history(series).sum(api.ProducedRecords, nil), inCountPerSecond))
 	// Who may only describe the queue sees no messages.
 	list, err := q.broker.BrowseMessages(q.Context(),
 		api.BrowseRequest{QueueRef: d.Ref(), Partition: -1, Max: messagesShown})
@@ -144,7 +112,7 @@ func queuePage(q *request) (any, string, error) {
 	decoder := newSchemaDecoder(q, d.Ref().Queue)
 	for _, m := range list {
 		key, value := decoder.record(&m.Record)
-		reason := shortened(queueadmin.Reason(&m), shortRunes)
+		reason := reasonOf(queueadmin.Reason(&m))
 		v.Messages = append(v.Messages, messageRow{
 			Partition: m.Partition, Offset: int64(m.Offset), Timestamp: m.Timestamp, Key: key.content(),
 			Value: value.content(),

@@ -75,7 +75,7 @@ func (s *queueSetup) addArguments(arguments mq.Table, source string) {
 
 func (s *queueSetup) addSettings(d *api.QueueDescription) {
 	const source = "settings"
-	s.Arguments.row("Lock of workers that poll", durationOf(d.Lock), source)
+	s.Arguments.row("Time to acknowledge", durationOf(d.Lock)+" for SQS, gRPC and HTTP workers", source)
 	if d.Delay > 0 {
 		s.Arguments.row("Delay", durationOf(d.Delay), source)
 	}

@@ -50,9 +50,9 @@ func readerCharts(q *request, r readerRow) readerChartsView {
 	}
 	line := topicCommand("reader-history", shownNames(topic, kind, name), "--kind", string(kind))
 	return readerChartsView{Command: line, Charts: []chart{
-		newChart("Backlog", endingAt(h.Backlog, r.Backlog), countOf[int64]),
-		newChart("Oldest message", endingAt(h.AgeMs, r.AgeMs), milliseconds),
-		newChart(acks, h.AcksPerSecond, perSecond(countOf[int64])),
+		q.chart("Backlog", endingAt(h.Backlog, r.Backlog), inCount),
+		q.chart("Oldest message", endingAt(h.AgeMs, r.AgeMs), inMilliseconds),
+		q.chart(acks, h.AcksPerSecond, inCountPerSecond),
 	}}
 }
 

@@ -17,14 +17,10 @@ import (
 	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/ops/anywhere"
-	"github.com/flotilla-log/flotilla/broker/properties"
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/proto/record/keyhash"
 	"github.com/flotilla-log/flotilla/proto/record/search"
-	"github.com/flotilla-log/flotilla/proto/replay"
 	"github.com/flotilla-log/flotilla/proto/topicname"
-	typed "github.com/flotilla-log/flotilla/proto/units"
 )
 
 const (
@@ -52,11 +48,12 @@ type recordsView struct {
 	Find       string
 	Live       bool
 	Rows       []recordRow
-	// Scanned is how many records were looked at. Next is where a partition goes on; empty: at its end.
+	// Scanned is how many records were looked at.
 	Scanned int
-	Next    string
-	Note    string
-	Command string
+	// Older and Newer are the addresses of the neighbouring pages, if there are any.
+	Older, Newer string
+	Note         string
+	Command      string
 	// Warnings say what the page lacks, and ExportWarnings what only an export would lack.
 	Warnings, ExportWarnings []string
 }
@@ -153,278 +150,84 @@ func consumeCommand(v *recordsView) string {
 	return command(words...)
 }
 
+// chosenPartitions returns the partition in the form, or else the first ones.
+func (v *recordsView) chosenPartitions() (partitions []int32, _ error) {
+	if v.Partition != "" {
+		n, err := strconv.ParseInt(v.Partition, 10, 32)
+		if err != nil || n < 0 || int(n) >= v.Partitions {
+			return nil, api.Errorf(api.CodeUnknownTopicOrPartition, "topic %q has no partition %q: they are 0 to %d",
+				v.Topic, v.Partition, v.Partitions-1)
+		}
+		return []int32{int32(n)}, nil
+	}
+	for p := range min(v.Partitions, partitionsShown) {
+		partitions = append(partitions, int32(p))
+	}
+	if v.Partitions > partitionsShown {
+		v.note(fmt.Sprintf("Showing the first %d partitions. Select a partition to see others.", partitionsShown))
+	}
+	return partitions, nil
+}
+
 // browse reads the partitions chosen, several at a time.
 func (v *recordsView) browse(q *request) error {
 	filter, err := search.Parse(v.Find)
 	if err != nil {
 		return api.Errorf(api.CodeInvalidRequest, "%v", err)
 	}
-	partitions := make([]int32, 0, v.Partitions)
-	if v.Partition != "" {
-		n, err := strconv.ParseInt(v.Partition, 10, 32)
-		if err != nil || n < 0 || int(n) >= v.Partitions {
-			return api.Errorf(api.CodeUnknownTopicOrPartition, "topic %q has no partition %q: they are 0 to %d", v.Topic,
-				v.Partition, v.Partitions-1)
-		}
-		partitions = append(partitions, int32(n))
-	} else {
-		for p := range min(v.Partitions, partitionsShown) {
-			partitions = append(partitions, int32(p))
-		}
-		if v.Partitions > partitionsShown {
-			v.note(fmt.Sprintf("Showing the first %d partitions. Select a partition to see others.", partitionsShown))
-		}
+	partitions, err := v.chosenPartitions()
+	if err != nil {
+		return err
+	}
+	cursor, err := v.cursorOf(q, len(partitions))
+	if err != nil {
+		return err
 	}
 	scans := make([]*scan, len(partitions))
-	errs := make([]error, len(partitions))
 	share := scanBytes / min(len(partitions), 8)
 	decoder := newSchemaDecoder(q, v.Topic)
 	matcher := search.NewMatcher(filter)
 	decoder.plain = matcher.HasPath()
 	eachOf(q.Context(), len(partitions), func(ctx context.Context, i int) {
-		scans[i] = &scan{broker: q.broker, tp: api.TopicPartition{Topic: v.Topic, Partition: partitions[i]},
-			matcher: matcher, bytes: share, until: time.Now().Add(scanTime), decoder: decoder}
-		errs[i] = scans[i].run(ctx, v.From, v.At)
+		s := &scan{broker: q.broker, tp: api.TopicPartition{Topic: v.Topic, Partition: partitions[i]},
+			matcher: matcher, bytes: share, until: time.Now().Add(scanTime), decoder: decoder, newest: cursor.backwards}
+		s.err = s.run(ctx, v.From, v.At, cursor.offsets[i])
+		scans[i] = s
 	})
-	if err := errors.Join(errs...); err != nil && !slices.Contains(errs, nil) {
-		return errs[0]
-	} else if err != nil {
-		v.note("Some partitions cannot be read at the moment: " + err.Error() + ".")
+	if err := v.sumUp(scans); err != nil {
+		return err
 	}
 	v.addWarnings(scans, matcher, decoder)
-	var early []string
-	for i, s := range scans {
+	v.Rows = takeRows(scans, cursor.backwards)
+	if cursor.backwards != (v.From == "newest") { // all pages have the order of the first
+		slices.Reverse(v.Rows)
+	}
+	v.linkPages(scans, cursor)
+	return nil
+}
+
+// sumUp counts the scanned records, and notes the scans that have failed or ended early. It drops the rows of those
+// that have failed, and returns an error if all have.
+func (v *recordsView) sumUp(scans []*scan) error {
+	var errs []error
+	early := false
+	for _, s := range scans {
+		if s.err != nil {
+			errs, s.rows = append(errs, s.err), nil
+			continue
+		}
 		v.Scanned += s.seen
-		v.Rows = append(v.Rows, s.rows...)
-		if s.cut && errs[i] == nil {
-			early = append(early, strconv.Itoa(int(s.tp.Partition)))
-		}
+		early = early || s.cut
 	}
-	newest := v.From == "newest"
-	slices.SortStableFunc(v.Rows, func(x, y recordRow) int {
-		c := cmp.Or(cmp.Compare(x.Timestamp, y.Timestamp), cmp.Compare(x.Offset, y.Offset))
-		if len(partitions) == 1 {
-			c = cmp.Compare(x.Offset, y.Offset)
-		}
-		if newest {
-			return -c
-		}
-		return c
-	})
-	more := len(v.Rows) > recordsShown || slices.ContainsFunc(scans, func(s *scan) bool { return s.next < s.end })
-	if more && !newest && len(partitions) > 1 {
-		v.note("More records follow. Select a partition to page through them, or export them.")
+	if len(errs) == len(scans) {
+		return errs[0]
 	}
-	v.Rows = v.Rows[:min(len(v.Rows), recordsShown)]
-	if s := scans[0]; len(partitions) == 1 && !newest && s.next < s.end {
-		v.Next = strconv.FormatInt(int64(s.next), 10)
+	if len(errs) > 0 {
+		v.note("Some partitions cannot be read at the moment: " + errors.Join(errs...).Error() + ".")
 	}
-	switch {
-	case len(early) == 0:
-	case v.Find == "" && newest:
-		v.note("The records are large, so the newest ones may be missing here. Choose a partition, or an offset to " +
-			"begin at.")
-	case v.Find != "":
-		v.note(fmt.Sprintf("The search reached its limit after %s. Select a partition and a start offset "+
-			"or time.", plural(v.Scanned, "record")))
-	}
-	return nil
-}
-
-// scan looks for records in one partition.
-type scan struct {
-	broker  Broker
-	tp      api.TopicPartition
-	matcher *search.Matcher
-	bytes   int // that may still be read
-	until   time.Time
-	decoder *schemaDecoder
-
-	newest    bool // rows are the last matches, not the first
-	rows      []recordRow
-	seen      int
-	next, end record.Offset
-	cut       bool           // it ended for bytes or until
-	warning   string         // about the start
-	bounds    record.Offsets // as of the last read
-}
-
-func (s *scan) run(ctx context.Context, from, at string) error {
-	start, err := s.broker.ListOffsetAnywhere(ctx, s.tp, api.Position{Kind: api.PositionEarliest})
-	if err != nil {
-		return err
-	}
-	end, err := s.broker.ListOffsetAnywhere(ctx, s.tp, api.Position{Kind: api.PositionLatest})
-	if err != nil {
-		return err
-	}
-	s.end = end.Offset
-	switch from {
-	case "newest":
-		return s.backwards(ctx, start.Offset)
-	case "offset":
-		n, err := strconv.ParseInt(at, 10, 64)
-		if err != nil || n < 0 {
-			return api.Errorf(api.CodeInvalidRequest, "%q is not an offset: use a number, 0 or greater", at)
-		}
-		if n < int64(start.Offset) {
-			s.warning = replay.Deleted(int64(start.Offset))
-		} else if n > int64(end.Offset) {
-			s.warning = replay.BeyondEnd(n, int64(end.Offset))
-		}
-		return s.forwards(ctx, min(max(record.Offset(n), start.Offset), end.Offset), end.Offset)
-	case "time":
-		ms, err := parseTime(at)
-		if err != nil {
-			return err
-		}
-		s.warning, err = anywhere.Lookup(ctx, s.broker, s.tp).CheckTime(ms)
-		if err != nil {
-			return err
-		}
-		found, err := s.broker.ListOffsetAnywhere(ctx, s.tp, api.Position{Kind: api.PositionTimestamp, Timestamp: ms})
-		if err != nil || found.Offset < 0 {
-			s.next = s.end
-			return err
-		}
-		return s.forwards(ctx, found.Offset, end.Offset)
-	}
-	return s.forwards(ctx, start.Offset, end.Offset)
-}
-
-// parseTime returns Unix milliseconds. A time without a zone is UTC, as on the command line.
-func parseTime(s string) (int64, error) {
-	ms, err := typed.ParseTime(s, time.Now())
-	if err != nil {
-		return 0, api.Errorf(api.CodeInvalidRequest, "%v", err)
-	}
-	return ms, nil
-}
-
-// backwards reads ever larger pieces from the end until there are enough matches.
-func (s *scan) backwards(ctx context.Context, start record.Offset) error {
-	s.newest = true
-	gaps, err := record.FindGaps(start, s.end, anywhere.ReadFunc(ctx, s.broker, s.tp))
-	if err != nil {
-		return err
-	}
-	var found []recordRow
-	for to, step := s.end, record.Offset(recordsShown); to > start && len(found) < recordsShown && !s.cut; step *= 4 {
-		from := max(start, gaps.Shift(to, -int64(step)))
-		s.rows = nil
-		if err := s.forwards(ctx, from, to); err != nil {
-			return err
-		}
-		found = append(s.rows, found...)
-		to = from
-	}
-	s.rows = found[max(0, len(found)-recordsShown):]
-	return nil
-}
-
-// full says that no more matches are wanted.
-func (s *scan) full() bool { return !s.newest && len(s.rows) >= recordsShown }
-
-// forwards collects matches with offsets in [from, to).
-func (s *scan) forwards(ctx context.Context, from, to record.Offset) error {
-	for s.next = from; s.next < to && !s.full(); {
-		if s.cut = s.bytes <= 0 || time.Now().After(s.until); s.cut {
-			return nil
-		}
-		req := api.FetchAnywhereRequest{TopicPartition: s.tp, Offset: s.next, MaxBytes: min(s.bytes, 1<<20)}
-		if to-s.next <= recordsShown {
-			req.MaxBytes = min(req.MaxBytes, 64<<10) // a few records rarely need more
-		}
-		read, err := s.broker.FetchAnywhere(ctx, req)
-		if err != nil {
-			return err
-		}
-		s.bytes -= max(read.Bytes, 1<<10)
-		s.bounds = read.Offsets
-		fates := s.fates(ctx, req, &read)
-		for _, b := range read.Batches {
-			if err := s.take(b, fates, to); err != nil {
-				return err
-			}
-		}
-		if read.Next <= s.next && !s.full() {
-			return nil // retention was faster
-		}
-		if !s.full() {
-			s.next = read.Next
-		}
-	}
-	return nil
-}
-
-// fates says what became of the transactions in a read. It asks only if there are any.
-func (s *scan) fates(
-	ctx context.Context, req api.FetchAnywhereRequest, read *api.FetchResult,
-) func(record.Header) string {
-	var aborted []record.AbortedTransaction
-	if slices.ContainsFunc(read.Batches, func(b []byte) bool {
-		h, err := record.ParseHeader(b)
-		return err == nil && h.Attributes.IsTransactional()
-	}) {
-		req.Isolation = record.ReadCommitted
-		if r, err := s.broker.FetchAnywhere(ctx, req); err == nil {
-			aborted = r.Aborted
-		}
-	}
-	return func(h record.Header) string {
-		switch {
-		case !h.Attributes.IsTransactional():
-			return ""
-		case h.BaseOffset >= read.Stable:
-			return "not yet visible to read_committed consumers"
-		case slices.ContainsFunc(aborted, func(a record.AbortedTransaction) bool {
-			return a.ProducerID == h.ProducerID && a.FirstOffset <= h.BaseOffset
-		}):
-			return "aborted: not visible to read_committed consumers"
-		}
-		return "committed"
-	}
-}
-
-// take looks at the records of a batch with offsets in [s.next, to).
-func (s *scan) take(batch []byte, fate func(record.Header) string, to record.Offset) error {
-	h, err := record.ParseHeader(batch)
-	if err != nil || h.Attributes.IsControl() {
-		return err
-	}
-	decoders <- struct{}{}
-	defer func() { <-decoders }()
-	by := "the producer"
-	if h.Attributes.TimestampType() == record.LogAppendTime {
-		by = "the broker"
-	}
-	err = record.Walk(batch, batchBytes, func(r *record.Record) error {
-		if r.Offset < s.next || r.Offset >= to || s.full() {
-			return nil
-		}
-		s.next = r.Offset + 1
-		key, value := s.decoder.record(r)
-		r.Key, r.Value, r.Headers = key.data, value.data, properties.Complete(r)
-		s.seen++
-		matches := s.matcher.Match(r, value.plain)
-		if !matches {
-			return nil
-		}
-		row := recordRow{
-			Partition: s.tp.Partition, Offset: r.Offset, Timestamp: r.Timestamp, Key: key.content(),
-			Value:  value.content(),
-			TimeBy: by, Compression: h.Attributes.Compression().String(), Producer: h.ProducerID, Transaction: fate(h),
-		}
-		for _, f := range r.Headers[:min(len(r.Headers), headersShown)] {
-			row.Headers = append(row.Headers, headerRow{f.Key, contentOf(f.Value)})
-		}
-		if s.rows = append(s.rows, row); s.newest && len(s.rows) > recordsShown {
-			s.rows = slices.Delete(s.rows, 0, 1)
-		}
-		return nil
-	})
-	if err != nil {
-		return fmt.Errorf("%s/%d: the batch at offset %d: %w", s.tp.Topic, s.tp.Partition, h.BaseOffset, err)
+	if early {
+		v.note(fmt.Sprintf("The page reached its read limit after %s. The next page continues from there.",
+			plural(v.Scanned, "record")))
 	}
 	return nil
 }

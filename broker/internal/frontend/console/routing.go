@@ -34,9 +34,21 @@ func (routingView) Client(c mq.ConnectionInfo) string {
 	return fmt.Sprintf("%.200s", mqadmin.ClientName(c))
 }
 
+// Deletable is false for the exchanges that every virtual host has.
+func (routingView) Deletable(e mq.Exchange) bool { return !mqadmin.Reserved(e.Name.Name) }
+
+// Create returns the link that adds to the list. It has no address if the console cannot do that.
+func (v routingView) Create() anchor {
+	return map[string]anchor{
+		"exchanges": {Text: "Create an exchange", To: link("/do", "action", "create-exchange")},
+		"bindings":  {Text: "Create a binding", To: link("/do", "action", "create-binding")},
+		"policies":  {Text: "Create a policy", To: link("/do", "action", "create-policy")},
+	}[v.Show]
+}
+
 func routingPage(q *request) (any, string, error) {
 	v := &routingView{Show: cmp.Or(q.FormValue("show"), "queues"),
-		Lists: []string{"queues", "exchanges", "bindings", "connections", "consumers"}}
+		Lists: []string{"queues", "exchanges", "bindings", "policies", "connections", "consumers"}}
 	v.Command = command("routing", v.Show)
 	ctx, admin := q.Context(), mqadmin.Admin{Broker: q.broker.(api.Broker)}
 	named := func(n mq.Name) string { return n.VHost + " " + n.Name }
@@ -61,6 +73,11 @@ func routingPage(q *request) (any, string, error) {
 		d, err := admin.Topology(ctx, "")
 		v.Rows, v.Pager = choose(q, d.Bindings,
 			func(b mq.Binding) string { return b.VHost + " " + b.Source + " " + b.Destination + " " + b.Key })
+		return v, "", err
+	case "policies":
+		d, err := admin.Topology(ctx, "")
+		v.Rows, v.Pager = choose(q, d.Policies, func(p mq.Policy) string { return named(p.Name) + " " + p.Pattern })
+		v.Command = command("definitions", "export")
 		return v, "", err
 	case "connections":
 		list, err := admin.Connections(ctx, "")

@@ -12,6 +12,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
 	"github.com/flotilla-log/flotilla/broker/internal/load/hotspots"
+	"github.com/flotilla-log/flotilla/broker/internal/ops/listing"
 	"github.com/flotilla-log/flotilla/broker/internal/readers"
 	"github.com/flotilla-log/flotilla/broker/internal/storage"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
@@ -19,40 +20,10 @@ import (
 	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
-// perPage is how many rows a list has. More are found by their names, or on the next page.
-const perPage = 50
-
-// Pager is a part of a long list.
-type Pager struct {
-	Find        string
-	Total       int // that match
-	From, To    int // of those shown, counted from 1
-	Before, Now int
-	After       int // page numbers; 0: there is none
-}
-
-// choose picks the rows of a page among those whose name contains what is looked for.
-func choose[T any](q *request, all []T, name func(T) string) ([]T, Pager) {
-	p := Pager{Find: strings.TrimSpace(q.FormValue("find")), Now: 1}
-	if p.Find != "" {
-		all = slices.DeleteFunc(slices.Clone(all),
-			func(t T) bool { return !strings.Contains(strings.ToLower(name(t)), strings.ToLower(p.Find)) })
-	}
-	if n, err := strconv.Atoi(q.FormValue("page")); err == nil && n > 0 && (n-1)*perPage < len(all) {
-		p.Now = n
-	}
-	start := (p.Now - 1) * perPage
-	end := min(start+perPage, len(all))
-	p.Total, p.From, p.To, p.Before = len(all), min(start+1, end), end, p.Now-1
-	if end < len(all) {
-		p.After = p.Now + 1
-	}
-	return all[start:end], p
-}
-
 type topicsView struct {
 	Pager
-	Rows []topicRow
+	Order listOrder
+	Rows  []topicRow
 	// Internal and OfTenants count the topics that are listed only with WithInternal.
 	Internal, OfTenants int
 	WithInternal        bool
@@ -75,7 +46,8 @@ func topicsPage(q *request) (any, string, error) {
 	if err != nil {
 		return nil, "", err
 	}
-	v := &topicsView{WithInternal: q.FormValue("internal") != "", Command: command("topic", "list")}
+	v := &topicsView{WithInternal: q.FormValue("internal") != "", Order: orderOf(q, topicColumns, "name"),
+		Command: command("topic", "list")}
 	ofTenant := func(t api.TopicSummary) bool { return tenancy.Of(t.Name) != tenancy.Default }
 	for _, t := range all {
 		if t.Internal {
@@ -89,24 +61,16 @@ func topicsPage(q *request) (any, string, error) {
 	} else {
 		all = slices.DeleteFunc(all, func(t api.TopicSummary) bool { return t.Internal || ofTenant(t) })
 	}
-	var shown []api.TopicSummary
-	shown, v.Pager = choose(q, all, func(t api.TopicSummary) string { return bothNames(t.Name) })
 	series, err := q.broker.History(q.Context(), api.HistoryRequest{Type: api.ResourceTopic, Points: 1})
 	if err != nil {
 		return nil, "", err
 	}
-	v.Rows = make([]topicRow, len(shown))
-	at := map[string]*topicRow{}
-	for i, t := range shown {
-		v.Rows[i] = topicRow{TopicSummary: t, Size: -1, Records: -1}
-		at[t.Name] = &v.Rows[i]
-	}
-	for _, s := range series {
-		if row := at[s.Name]; row != nil && s.Measure == api.ProducedBytes {
-			row.In += last(s.Points)
-		} else if row != nil && s.Measure == api.ConsumedBytes {
-			row.Out += last(s.Points)
-		}
+	traffic := trafficOfTopics(series)
+	all = matching(q, all, func(t api.TopicSummary) string { return bothNames(t.Name) })
+	all, v.Pager = pageOf(q, sortTopics(q, &v.Order, all, traffic))
+	for _, t := range all {
+		v.Rows = append(v.Rows,
+			topicRow{TopicSummary: t, In: traffic.in[t.Name], Out: traffic.out[t.Name], Size: -1, Records: -1})
 	}
 	oldestCtx, cancel := context.WithTimeout(q.Context(), oldestTime) // for all rows together
 	defer cancel()
@@ -168,7 +132,7 @@ func keeps(settings []api.TopicSetting) string {
 	}
 	if strings.Contains(policy, "delete") {
 		if ms, err := strconv.ParseInt(setting(settings, "retention.ms"), 10, 64); err == nil && ms >= 0 {
-			parts = append(parts, durationOf(time.Duration(min(ms, int64(1<<62/time.Millisecond)))*time.Millisecond))
+			parts = append(parts, durationOf(time.Duration(min(ms, longestMs))*time.Millisecond))
 		}
 		if n, err := strconv.ParseInt(setting(settings, "retention.bytes"), 10, 64); err == nil && n >= 0 {
 			parts = append(parts, bytesOf(n)+" a partition")
@@ -196,14 +160,29 @@ const (
 	oldestMax = 20_000
 	// oldestTime is how long a page may ask for oldest records. What is missing then comes with its next update.
 	oldestTime = 300 * time.Millisecond
+	// longestMs keeps the sum of two times within a Duration.
+	longestMs = int64(1 << 62 / time.Millisecond)
 )
+
+// of returns when the oldest record of a topic was written. It fails if there are no starts.
+func (o *oldest) of(ctx context.Context, b Broker, topic string, id [16]byte, starts []listing.Start) (int64, bool) {
+	first := int64(math.MaxInt64)
+	for _, start := range starts {
+		ms, ok := o.find(ctx, b, topic, firstRecord{id, start.Partition, start.Offset})
+		if !ok {
+			return 0, false
+		}
+		first = min(first, ms)
+	}
+	return first, len(starts) > 0
+}
 
 func (o *oldest) find(ctx context.Context, b Broker, topic string, key firstRecord) (int64, bool) {
 	o.mu.Lock()
 	ms, ok := o.when[key]
 	o.mu.Unlock()
-	if ok {
-		return ms, true
+	if ok || ctx.Err() != nil {
+		return ms, ok
 	}
 	found, err := b.ListOffsetAnywhere(ctx, api.TopicPartition{Topic: topic, Partition: key.partition},
 		api.Position{Kind: api.PositionTimestamp})
@@ -227,21 +206,16 @@ func (q *request) left(ctx context.Context, d *api.TopicDescription, pulsarBackl
 	}
 	ctx, cancel := context.WithTimeout(ctx, oldestTime)
 	defer cancel()
-	first := int64(math.MaxInt64)
+	var starts []listing.Start
 	for _, p := range d.Partitions {
-		if p.HighWatermark <= p.Gaps.Pass(p.LogStart) {
-			continue
+		if p.HighWatermark > p.Gaps.Pass(p.LogStart) {
+			starts = append(starts, listing.Start{Partition: p.Partition, Offset: p.LogStart})
 		}
-		ms, ok := q.oldest.find(ctx, q.broker, d.Name, firstRecord{d.ID, p.Partition, p.LogStart})
-		if !ok {
-			return ""
-		}
-		first = min(first, ms)
 	}
-	if first == math.MaxInt64 {
+	first, ok := q.oldest.of(ctx, q.broker, d.Name, d.ID, starts)
+	if !ok {
 		return ""
 	}
-	const longestMs = int64(1 << 62 / time.Millisecond) // keeps the sum within a Duration
 	left := time.Duration(min(retention, longestMs)+min(first-time.Now().UnixMilli(), longestMs)) * time.Millisecond
 	queue := setting(d.Settings, "queue") == "true"
 	switch {
@@ -313,9 +287,9 @@ func topicPage(q *request) (any, string, error) {
 	}
 	h := history(series)
 	v.Charts = []chart{
-		newChart("Produced", h.sum(api.ProducedBytes, nil), perSecond(bytesOf)),
-		newChart("Records produced", h.sum(api.ProducedRecords, nil), perSecond(countOf[int64])),
-		newChart("Consumed", h.sum(api.ConsumedBytes, nil), perSecond(bytesOf)),
+		q.chart("Produced", h.sum(api.ProducedBytes, nil), inBytesPerSecond),
+		q.chart("Records produced", h.sum(api.ProducedRecords, nil), inCountPerSecond),
+		q.chart("Consumed", h.sum(api.ConsumedBytes, nil), inBytesPerSecond),
 	}
 	v.Readers = readersOf(q, name)
 	return v, topicname.Shown(name), nil

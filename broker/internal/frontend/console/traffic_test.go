@@ -132,7 +132,7 @@ func TestFiguresOfKnownTraffic(t *testing.T) {
 			"0 2 2, 3, 1 100 1,000 450 KiB"},
 		"queue": {"857 ready 8 in flight 5 delayed the oldest is 3 d old 4 being dead-lettered", "Backlog 870", "peak 900",
 			"Oldest message 3 d", "Acknowledged 6/s", "peak 9/s", "Sent 40/s", producer,
-			"0@130 2027-01-15T08:00:00.000Z ready 6", "poll 45 s", "Delay 1 min", "Delivery limit 7"},
+			"0@130 2027-01-15T08:00:00.000Z ready 6", "acknowledge 45 s", "Delay 1 min", "Delivery limit 7"},
 		"groups": {"t 30 s 400 grows by 1,200 a minute", "Stable 2"},
 		"group": {"30 s behind, 400 records grows by 1,200 a minute Stable 2 members", "Lag in records 400",
 			"Lag in time 30 s", "a 30 s 350 b 4 s 50", "100 12 s"},

@@ -101,6 +101,7 @@ async function refresh() {
     const page = new DOMParser().parseFromString(await r.text(), "text/html");
     localTimes(page);
     show(page.getElementById("main"));
+    showReadout();
   } catch {
     gone.textContent = `This broker is unreachable. Showing data from ${localTime(since.getTime())}; retrying automatically. You can also open the console on another broker.`;
     gone.hidden = false;
@@ -136,4 +137,59 @@ document.addEventListener("click", async (e) => {
 
 document.addEventListener("change", (e) => {
   if (e.target.matches("[data-submit]")) e.target.form.requestSubmit();
+});
+
+// The readout marks one dot of a chart, and gives its time and value. It is outside main, so that updates leave it alone.
+const readout = document.body.appendChild(Object.assign(document.createElement("div"), { id: "readout", hidden: true }));
+const reading = readout.appendChild(document.createElement("output"));
+
+// pointed is the chart under the pointer or with the focus, and the number of a dot, counted from the newest.
+let pointed = null;
+
+function point(plot, dot) {
+  pointed = plot && { plot, dot };
+  showReadout();
+}
+
+function showReadout() {
+  readout.hidden = !pointed?.plot.isConnected;
+  if (readout.hidden) return;
+  const { plot } = pointed;
+  const step = Number(plot.dataset.step);
+  const span = Number(plot.dataset.span);
+  pointed.dot = Math.max(0, Math.min(pointed.dot, span / step - 1));
+  const share = 1 - pointed.dot * step / span;
+  const box = plot.getBoundingClientRect();
+  Object.assign(readout.style,
+    { left: `${scrollX + box.left + share * box.width}px`, top: `${scrollY + box.top}px`, height: `${box.height}px` });
+  reading.style.transform = `translateX(${-100 * share}%)`; // so the label stays above its chart
+  const clock = localTime((Math.floor(since / step) - pointed.dot) * step).slice(11, 19);
+  const text = `${plot.dataset.values.split("|")[pointed.dot] || "–"} at ${clock}`;
+  if (reading.textContent !== text) reading.textContent = text;
+}
+
+function followPointer(e) {
+  const plot = e.target.closest?.(".plot");
+  if (!plot) return point(null);
+  const box = plot.getBoundingClientRect();
+  point(plot, Math.round((box.right - e.clientX) / box.width * plot.dataset.span / plot.dataset.step));
+}
+
+document.addEventListener("pointermove", followPointer);
+document.addEventListener("pointerdown", followPointer);
+window.addEventListener("resize", showReadout);
+
+document.addEventListener("focusin", (e) => {
+  if (e.target !== pointed?.plot) point(e.target.closest(".plot"), 0);
+});
+
+document.addEventListener("keydown", (e) => {
+  if (e.key === "Escape") return point(null);
+  if (!e.target.matches(".plot") || e.altKey || e.ctrlKey || e.metaKey) return;
+  const dot = e.target === pointed?.plot ? pointed.dot : 0;
+  const oldest = e.target.dataset.values.split("|").length - 1;
+  const next = { ArrowLeft: Math.min(dot + 1, oldest), ArrowRight: dot - 1, Home: oldest, End: 0 }[e.key];
+  if (next === undefined) return;
+  e.preventDefault();
+  point(e.target, next);
 });
