@@ -16,8 +16,9 @@ import (
 // pagePaths returns the pages to measure. The first topic is a queue, and has the most subscriptions.
 func pagePaths() []string {
 	hot, plain, subscription := topicName(0), topicName(1), subscriptionName(0)
-	return []string{
-		"/", "/topics", "/topics?page=2", "/topics?find=9", "/topic?name=" + hot, "/topic?name=" + plain,
+	paths := []string{
+		"/", "/broker?id=1", "/topics", "/topics?page=2", "/topics?find=9",
+		"/topic?name=" + hot, "/topic?name=" + plain,
 		"/flow?topic=" + hot, "/flow?topic=" + plain, "/flow?topic=" + deadLetterTopic,
 		"/readers", "/readers?page=2", "/readers?find=99", "/readers?kind=consumer-group", "/readers?topic=" + hot,
 		"/reader?topic=" + hot + "&kind=subscription&name=" + subscription,
@@ -30,7 +31,15 @@ func pagePaths() []string {
 		"/users", "/acls", "/why", "/quotas", "/backups", "/mirrors", "/tenants", "/schemas", "/operate",
 		"/do?action=pause-reader&plan=1&topic=" + hot + "&kind=subscription&reader=" + subscription,
 		"/do?action=delete-topic&plan=1&topic=" + hot,
+		"/routing?show=policies", "/groups?order=name", "/clients?order=-in",
 	}
+	for _, column := range strings.Fields("in records size retention expires") {
+		paths = append(paths, "/topics?order=-"+column)
+	}
+	for _, column := range strings.Fields("name consumers in out ready dead-letters oldest") {
+		paths = append(paths, "/queues?order=-"+column)
+	}
+	return paths
 }
 
 // errRefused is the answer of a page whose feature is not configured, such as backups without an object store.

@@ -39,7 +39,8 @@ func start(t *testing.T) *cluster {
 	defer cancel()
 	// What the test does by clicking must not happen by itself.
 	c, cl, err := procs.Serve(ctx, procs.Config{
-		Binary: binary(), Brokers: 4, Kafka: true, Metrics: true, Extra: []string{"--auto-balance-leaders=false"},
+		Binary: binary(), Brokers: 4, Kafka: true, AMQP: true, Metrics: true,
+		Extra: []string{"--auto-balance-leaders=false"},
 	})
 	if err != nil {
 		t.Fatalf("%v: 'make build' makes the binary", err)
@@ -349,7 +350,7 @@ func (p *tab) brokers(c *cluster) {
 	c.topic("orders", "was moved", func(d kadm.TopicDetail) bool { return slices.Equal(replicas(d, 0), []int32{4, 2, 3}) })
 
 	p.click("Cluster")
-	p.do("asking what would become of broker 4", chromedp.Click(chromedp.CSS(`#broker-4 h3 a`)))
+	p.do("asking what would become of broker 4", chromedp.Click(chromedp.CSS(`#broker-4 h3 .change`)))
 	p.sees("from broker 4 to the others", "Replicas that move", "flotilla cluster decommission 4")
 	p.click("Decommission")
 	c.topic("orders", "has left broker 4", func(d kadm.TopicDetail) bool {

@@ -41,7 +41,7 @@ func (p *tab) recordCounts(ctx context.Context, c *cluster) {
 		p.visit(path)
 		p.sees("Records are counted by offsets")
 	}
-	p.until("the column is an upper bound", `document.querySelector("thead").textContent.includes("Records, at most")`)
+	p.sees("a count can be too high")
 }
 
 func (p *tab) deliveryCounts(ctx context.Context, c *cluster) {
@@ -57,8 +57,8 @@ func (p *tab) deliveryCounts(ctx context.Context, c *cluster) {
 		}
 	}
 	p.visit("/queue?name=failing.dead")
-	p.seesRow("poison", "5 at source", "0 here")
+	p.seesRow("poison", "5 at source", "0 here", "Reached the delivery limit")
 	p.snapshot("deliveries")
 	p.visit("/record?topic=failing&partition=0&offset=0")
-	p.seesRow("failing.dead", "\t5\t")
+	p.seesRow("failing.dead", "\t5\t", "Reached the delivery limit")
 }

@@ -26,7 +26,7 @@ func (p *tab) tabTo(text string) {
 	const stopsMax = 100
 	for range stopsMax {
 		p.press(kb.Tab)
-		focused := ask[string](p, `(document.activeElement.labels?.[0] ?? document.activeElement).innerText`)
+		focused := ask[string](p, `(document.activeElement.labels?.[0] ?? document.activeElement).innerText ?? ""`)
 		if !strings.HasPrefix(focused, text) {
 			continue
 		}
@@ -119,7 +119,8 @@ type tourPage struct {
 }
 
 var tour = []tourPage{
-	{"cluster", "/", false}, {"clients", "/clients", true}, {"tenants", "/tenants", false},
+	{"cluster", "/", false}, {"broker", "/broker?id=1", false}, {"amqp-policies", "/routing?show=policies", false},
+	{"clients", "/clients", true}, {"tenants", "/tenants", false},
 	{"backups", "/backups", false}, {"recovery", "/recovery", false}, {"mirrors", "/mirrors", false},
 	{"topics", "/topics", false}, {"topic", "/topic?name=orders", true}, {"flow-topic", "/flow?topic=orders", true},
 	{"flow-queue", "/flow?topic=invoices", false}, {"flow-exchanges", "/flow?topic=archive", true},
