@@ -27,7 +27,7 @@ var floods = map[string]flood{
 
 var floodValue = make([]byte, 200)
 
-// floodKafka sends small batches in overlapping requests, which is the traffic that adaptive batching observes.
+// floodKafka sends small batches in overlapping requests.
 func floodKafka(w *workload, _ int) (func(context.Context) error, error) {
 	k, err := w.dialKafka(appUser+"@"+w.name, kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {
