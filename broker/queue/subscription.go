@@ -133,6 +133,11 @@ func (t *term) tendAsQueue(name string, settings *Settings) {
 // restored under another name has such groups. The caller has confirmed the settings, and repeats the call while the
 // group has open messages.
 func (t *term) releaseAbandoned(name string) {
+	// The deletion of a topic removes the settings before it ends the term and the consumers, who would get their own
+	// messages again.
+	if g := t.knownGroupTerm(name); g != nil && g.adopted.Load() {
+		return
+	}
 	locked := t.pinnedMessages(name, func(*message) bool { return true }, orderedMax)
 	// The settings are read after the locks, because the group may just have become a queue with consumers.
 	if len(locked) == 0 || t.s.cfg.Settings(name).AsQueue {

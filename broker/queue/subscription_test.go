@@ -224,6 +224,29 @@ func TestPinnedLocksEndInGroupThatIsNoQueue(t *testing.T) {
 	}
 }
 
+func TestAdoptedLocksOutlastTheSettings(t *testing.T) {
+	withSubscriptions(t, func(*Policy) {}, func(t *testing.T, p *fakePartition) {
+		var deleted atomic.Bool
+		p.failWith(func(_ string, s Settings) Settings {
+			if deleted.Load() {
+				return Settings{}
+			}
+			return s
+		})
+		p.wantHeld("a", nil)
+		p.send(2)
+		held := p.holdIn("a", pickFrom(0), 2, 0, 1)
+		deleted.Store(true)
+		p.send(1)
+		p.wantDead(time.Minute)
+		p.wantHeld("a", held)
+
+		p.fail()
+		p.wantDead(time.Minute)
+		p.wantHeld("a", nil)
+	})
+}
+
 func TestIdleSubscriptionDoesNotFollowEachAppend(t *testing.T) {
 	withSubscriptions(t, func(p *Policy) { p.TTL = time.Hour }, func(t *testing.T, p *fakePartition) {
 		var lookups atomic.Int64 // each round reads the settings several times
