@@ -30,7 +30,8 @@ func (s *soak) watchFindings(ctx context.Context) (stop func() error) {
 			for _, c := range found {
 				kind := numbers.ReplaceAllString(c.What, "")
 				if !seen[kind] && !notAboutApplications.MatchString(c.What) {
-					alarms = append(alarms, fmt.Errorf("a false alarm at %s: %s", time.Now().Format(time.TimeOnly), c.What))
+					now := time.Now().Format(time.TimeOnly)
+					alarms = append(alarms, fmt.Errorf("a false alarm at %s: %s", now, c.What))
 				}
 				seen[kind] = true
 			}

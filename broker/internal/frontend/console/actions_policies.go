@@ -29,7 +29,8 @@ var policyActions = []action{
 				Options: optionsOf("queues", "exchanges", "all", "classic_queues", "quorum_queues", "streams")},
 			{Name: "priority", Label: "Priority", Kind: "number", Optional: true,
 				Hint: "Only the matching policy with the highest priority applies. Empty: 0."},
-			{Name: "definition", Label: "Definition", Kind: "area", Hint: `A JSON object, such as {"max-length": 10000}.`},
+			{Name: "definition", Label: "Definition", Kind: "area",
+				Hint: `A JSON object, such as {"max-length": 10000}.`},
 			operatorField,
 		},
 	},
@@ -96,7 +97,8 @@ func planCreatePolicy(ctx context.Context, b Broker, f form) (plan, error) {
 			"apply-to", policy.ApplyTo, "priority", f["priority"],
 			"definition", cmp.Or(mqadmin.Table(policy.Definition).String(), "{}"))}
 	if old := policyIn(&d, policy); old != nil {
-		p.Text, p.State = fmt.Sprintf("Replaces %s %s of virtual host %s.", kind, name.Name, name.VHost), fmt.Sprint(*old)
+		p.Text = fmt.Sprintf("Replaces %s %s of virtual host %s.", kind, name.Name, name.VHost)
+		p.State = fmt.Sprint(*old)
 		p.addPolicy("current", *old)
 	}
 	p.addPolicy("new", policy)

@@ -128,8 +128,8 @@ func planCreateExchange(ctx context.Context, b Broker, f form) (plan, error) {
 	}
 	p := plan{Text: fmt.Sprintf("Creates the %s exchange %s in virtual host %s.", e.Type, e.Name.Name, e.Name.VHost),
 		Command: rabbitCommand(e.Name.VHost, "declare", "exchange", "name", e.Name.Name, "type", e.Type,
-			"durable", fmt.Sprint(e.Durable), "auto_delete", fmt.Sprint(e.AutoDelete), "internal", fmt.Sprint(e.Internal),
-			"arguments", mqadmin.Table(e.Arguments).String())}
+			"durable", fmt.Sprint(e.Durable), "auto_delete", fmt.Sprint(e.AutoDelete),
+			"internal", fmt.Sprint(e.Internal), "arguments", mqadmin.Table(e.Arguments).String())}
 	p.warnIfUnseen(hasVHost(&d, e.Name.VHost), "virtual host", e.Name.VHost)
 	return p, nil
 }

@@ -62,7 +62,8 @@ func brokerPage(q *request) (any, string, error) {
 	if i < 0 {
 		return nil, title, api.Errorf(api.CodeUnknownBroker, "the cluster has no broker %d", id)
 	}
-	series, err := q.broker.History(q.Context(), api.HistoryRequest{Type: api.ResourceCluster, Points: api.HistoryPoints})
+	series, err := q.broker.History(q.Context(),
+		api.HistoryRequest{Type: api.ResourceCluster, Points: api.HistoryPoints})
 	if err != nil {
 		return nil, title, err
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/input"
+	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/topicname"
 )
 
@@ -24,7 +25,7 @@ var functions = template.FuncMap{
 	"time": timeOf, "age": ageOf, "host": hostOfMember, "version": func() string { return version },
 	"plural": func(n any, noun string) string { return plural(integerOf(n), noun) },
 	"link":   link, "join": joinIDs, "dict": dict, "shown": topicname.Shown, "setting": input.ShownSetting,
-	"millis": millisOf, "reason": reasonOf,
+	"millis": millisOf, "reason": reasonOf, "listener": server.ListenerLabel,
 }
 
 // countOf writes 1234567 as 1,234,567; what is not known is a dash.

@@ -102,7 +102,8 @@ func queuePage(q *request) (any, string, error) {
 	if err != nil {
 		return nil, name, err
 	}
-	v.Charts = append(v.History.Charts, q.chart("Sent", history(series).sum(api.ProducedRecords, nil), inCountPerSecond))
+	v.Charts = append(v.History.Charts,
+		q.chart("Sent", history(series).sum(api.ProducedRecords, nil), inCountPerSecond))
 	// Who may only describe the queue sees no messages.
 	list, err := q.broker.BrowseMessages(q.Context(),
 		api.BrowseRequest{QueueRef: d.Ref(), Partition: -1, Max: messagesShown})

@@ -57,7 +57,9 @@ func (m *Service) waitingReaders(ctx context.Context, s *metadata.State) (deadLe
 	for _, e := range deadLetters {
 		listed[e.Topic] = true
 	}
-	stalled = slices.DeleteFunc(stalled, func(e readers.Entry) bool { return e.Kind == readers.Queue && listed[e.Topic] })
+	stalled = slices.DeleteFunc(stalled, func(e readers.Entry) bool {
+		return e.Kind == readers.Queue && listed[e.Topic]
+	})
 	return deadLetters, stalled
 }
 

@@ -89,8 +89,8 @@ func (m *Service) stalledReaders(ctx context.Context, s *metadata.State) (entrie
 	}
 	entries = slices.DeleteFunc(entries, func(e readers.Entry) bool { return e.Stops != 0 })
 	slices.SortFunc(entries, func(a, b readers.Entry) int {
-		return cmp.Or(cmp.Compare(min(b.Stall.InFlight, 1), min(a.Stall.InFlight, 1)), cmp.Compare(b.Backlog, a.Backlog),
-			cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(cmp.Compare(min(b.Stall.InFlight, 1), min(a.Stall.InFlight, 1)),
+			cmp.Compare(b.Backlog, a.Backlog), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Name, b.Name))
 	})
 	return entries
 }

@@ -51,7 +51,8 @@ If a broker does not answer, the command lists the connections of the others and
 	f.StringVar(&filter.Address, "address", "", "only those from this host, or host:port")
 	f.Int32SliceVar(&filter.Brokers, "broker", nil, "only those to the brokers with these IDs")
 	f.StringVar(&filter.Find, "find", "", "only those with this text in their user, client ID, software or address")
-	f.StringVar(&filter.Order, "order", "traffic", "which come first: traffic, newest or oldest")
+	f.StringVar(&filter.Order, "order", "traffic",
+		"which come first: traffic, newest, oldest, or a field such as user, or -user in reverse")
 	f.IntVar(&filter.Limit, "limit", 100, "number of connections to list, at most 5000")
 	cli.CLIOnly(cmd, "protocol", "login", "address", "broker", "find", "order", "limit")
 	return cmd
