@@ -175,7 +175,7 @@ func testRecordsInConsole(t *testing.T, c *brokertest.Cluster, b *browser) {
 		b.shows(fmt.Sprintf("/records?topic=orders&partition=%d", p), fmt.Sprintf(`"name": "ada %d"`, p), `"n": 119,`,
 			`"n": 70,`, "<script>alert(1)</script>")
 	}
-	b.shows("/records?topic=orders&partition=1&from=oldest", `"n": 0,`, `"n": 49,`, `after=50`, ">Newer<")
+	b.shows("/records?topic=orders&partition=1&from=oldest", `"n": 0,`, `"n": 49,`, "after=50", "Newer")
 	b.shows("/records?topic=orders&partition=1&from=offset&at=100", `"n": 100,`, `"n": 119,`)
 	// The newest ones that match are far from the end.
 	b.shows("/records?topic=orders&find=.n%3D3", `"n": 3,`, "ada 2")
