@@ -28,6 +28,8 @@ type HistoryRequest struct {
 	Name string
 	// Points is how many of the newest points are wanted.
 	Points int
+	// Commits adds the series of CommittedRecords to those of a group.
+	Commits bool
 }
 
 // Measure says what the points of a series are.
@@ -46,6 +48,10 @@ const (
 	Lag             Measure = "lag"      // records that a group has not consumed of a topic
 	LagTime         Measure = "lag-time" // ms that the oldest of them has been in the log
 )
+
+// CommittedRecords is the rate at which a consumer group advances in a topic. A request has to ask for it, because
+// released clients take every series of a group other than Lag for LagTime.
+const CommittedRecords Measure = "committed-records"
 
 // The measures of a broker's process. A limit is 0 if the use is not known.
 const (

@@ -165,7 +165,7 @@ func (h *history) putLags(lags []Lag, seconds float64) {
 	for _, l := range lags {
 		records := seriesKey{api.ResourceGroup, l.Group, l.Topic, api.Lag}
 		age := seriesKey{api.ResourceGroup, l.Group, l.Topic, api.LagTime}
-		commits := seriesKey{api.ResourceGroup, l.Group, l.Topic, committedRecords}
+		commits := seriesKey{api.ResourceGroup, l.Group, l.Topic, api.CommittedRecords}
 		here[records], here[age], here[commits] = true, true, true
 		h.lags[commits] = l
 		h.putCommits(commits, before[commits], l, seconds)
@@ -198,7 +198,10 @@ func (s *Set) History(req api.HistoryRequest) []api.Series {
 	defer h.mu.Unlock()
 	var out []api.Series
 	for key, r := range h.rings {
-		if key.kind != req.Type || req.Name != "" && key.name != req.Name || key.measure == committedRecords {
+		if key.kind != req.Type || req.Name != "" && key.name != req.Name {
+			continue
+		}
+		if key.measure == api.CommittedRecords && !req.Commits {
 			continue
 		}
 		line := api.Series{Name: key.name, Topic: key.topic, Measure: key.measure}

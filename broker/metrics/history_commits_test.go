@@ -16,7 +16,7 @@ func TestCommitRateHoldsBetweenSamples(t *testing.T) {
 		h.putLags([]Lag{{Group: "g", Topic: "t", Committed: 4 * second, Partitions: 1,
 			Measured: began.Add(time.Duration(second) * time.Second)}}, 5)
 	}
-	got := h.rings[seriesKey{api.ResourceGroup, "g", "t", committedRecords}].newest(h.steps, 5)
+	got := h.rings[seriesKey{api.ResourceGroup, "g", "t", api.CommittedRecords}].newest(h.steps, 5)
 	if want := []int64{0, 4, 4, 4, 4}; !slices.Equal(got, want) {
 		t.Errorf("the rates are %v, want %v", got, want)
 	}

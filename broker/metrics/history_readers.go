@@ -12,10 +12,6 @@ import (
 // ReaderHistoriesMax bounds the queues and subscriptions whose history one broker keeps. Each takes up to 9 KB.
 const ReaderHistoriesMax = 3000
 
-// committedRecords is the rate at which a consumer group advances in a topic. Only GroupHistory returns it, because
-// released clients take every series of a group other than api.Lag for api.LagTime.
-const committedRecords api.Measure = "committed-records"
-
 // unknown is the point of a step at which a figure was not measured.
 const unknown = -1
 
@@ -137,7 +133,7 @@ func (s *Set) GroupHistory(group, topic string, points int) ReaderPoints {
 		}
 		return r.newest(h.steps, points)
 	}
-	return ReaderPoints{of(api.Lag), of(api.LagTime), of(committedRecords)}
+	return ReaderPoints{of(api.Lag), of(api.LagTime), of(api.CommittedRecords)}
 }
 
 // ReaderHistories counts the readers whose history this broker keeps, without consumer groups.

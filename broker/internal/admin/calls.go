@@ -70,6 +70,7 @@ func historyFields(f *calls.Fields, r *api.HistoryRequest) {
 	calls.Int(f, &r.Type)
 	calls.String(f, &r.Name)
 	calls.Int(f, &r.Points)
+	calls.Bool(f, &r.Commits)
 }
 
 func seriesFields(f *calls.Fields, s *api.Series) {

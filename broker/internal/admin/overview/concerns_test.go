@@ -19,11 +19,18 @@ func running(name string, quiet time.Duration) api.GroupDescription {
 }
 
 // nightlyJobs has many idle groups that are further behind than its stuck one.
-type nightlyJobs struct{ api.Broker }
+type nightlyJobs struct {
+	api.Broker
+	// draining makes them running groups whose lag falls.
+	draining bool
+}
 
-func (nightlyJobs) ListGroups(context.Context) (list []api.GroupSummary, _ error) {
+func (b nightlyJobs) ListGroups(context.Context) (list []api.GroupSummary, _ error) {
 	for i := range 2 * concernsMax {
 		list = append(list, api.GroupSummary{Group: fmt.Sprint("nightly-", i)})
+		if b.draining {
+			list[i].Members = 1
+		}
 	}
 	return append(list, api.GroupSummary{Group: "stuck", Members: 1}), nil
 }
@@ -34,7 +41,11 @@ func (b nightlyJobs) History(ctx context.Context, req api.HistoryRequest) (serie
 		if req.Name != "" && req.Name != g.Group {
 			continue
 		}
-		series = append(series, api.Series{Name: g.Group, Measure: api.Lag, Points: growing},
+		lag := growing
+		if b.draining && g.Group != "stuck" {
+			lag = []int64{400, 300, 200, 100}
+		}
+		series = append(series, api.Series{Name: g.Group, Measure: api.Lag, Points: lag},
 			api.Series{Name: g.Group, Measure: api.LagTime, Points: []int64{time.Hour.Milliseconds() - int64(i)}})
 	}
 	return series, err
@@ -50,6 +61,13 @@ func (nightlyJobs) DescribeGroup(_ context.Context, name string) (api.GroupDescr
 func TestIdleGroupsHideNoStuckOne(t *testing.T) {
 	found := groupConcerns(t.Context(), nightlyJobs{})
 	if len(found) != concernsMax || found[0].Reader.Name != "stuck" || !found[0].Urgent || found[1].Urgent {
+		t.Errorf("got %+v", found)
+	}
+}
+
+func TestDrainingGroupsHideNoStuckOne(t *testing.T) {
+	found := groupConcerns(t.Context(), nightlyJobs{draining: true})
+	if len(found) != 1 || found[0].Reader.Name != "stuck" {
 		t.Errorf("got %+v", found)
 	}
 }

@@ -46,9 +46,12 @@ func groupConcerns(ctx context.Context, b api.Broker) []Concern {
 		_, grows := Growth(Sum(byGroup[g.Group], api.Lag, nil))
 		return lateMs[g.Group] == 0 || g.Members == 0 && !grows
 	})
-	// Idle groups are the furthest behind, and must not take the places of running ones.
+	ranks := map[string]int{}
+	for _, g := range groups {
+		ranks[g.Group] = rankOf(g, byGroup[g.Group])
+	}
 	slices.SortStableFunc(groups, func(x, y api.GroupSummary) int {
-		return cmp.Or(cmp.Compare(min(y.Members, 1), min(x.Members, 1)), cmp.Compare(lateMs[y.Group], lateMs[x.Group]))
+		return cmp.Or(cmp.Compare(ranks[x.Group], ranks[y.Group]), cmp.Compare(lateMs[y.Group], lateMs[x.Group]))
 	})
 	found := make([]Concern, min(len(groups), concernsMax))
 	errs := make([]error, len(found))
@@ -63,12 +66,30 @@ func groupConcerns(ctx context.Context, b api.Broker) []Concern {
 	return slices.DeleteFunc(found, func(c Concern) bool { return c.What == "" })
 }
 
+// rankOf is lowest for the groups that are examined first. Idle groups and those that drain a backlog are the furthest
+// behind, and must not take the places of stuck ones.
+func rankOf(g api.GroupSummary, series []api.Series) int {
+	switch perMinute, _ := Growth(Sum(series, api.Lag, nil)); {
+	case perMinute < 0:
+		return 2
+	case g.Members == 0:
+		return 1
+	}
+	return 0
+}
+
+// GroupHistory returns the series that StuckMembers needs.
+func GroupHistory(ctx context.Context, b api.Broker, name string) ([]api.Series, error) {
+	return b.History(ctx,
+		api.HistoryRequest{Type: api.ResourceGroup, Name: name, Points: api.HistoryPoints, Commits: true})
+}
+
 func examineGroup(ctx context.Context, b api.Broker, name string) (Concern, error) {
 	d, err := b.DescribeGroup(ctx, name)
 	if err != nil {
 		return Concern{}, err
 	}
-	series, err := b.History(ctx, api.HistoryRequest{Type: api.ResourceGroup, Name: name, Points: api.HistoryPoints})
+	series, err := GroupHistory(ctx, b, name)
 	if err != nil {
 		return Concern{}, err
 	}
@@ -90,8 +111,10 @@ func StuckMembers(d *api.GroupDescription, series []api.Series, now time.Time) m
 		members[d.Members[i].MemberID] = &d.Members[i]
 	}
 	quiet, committed := map[string]time.Duration{}, map[string]int64{}
+	advanced := now.Add(-unchangedFor(series)).UnixMilli()
 	for _, o := range d.Offsets {
-		if m := members[o.MemberID]; m != nil {
+		if m := members[o.MemberID]; m != nil && showsProgress(&o) {
+			o.CommitTime = min(o.CommitTime, advanced)
 			quiet[m.MemberID] = max(quiet[m.MemberID], QuietFor(m, &o, now))
 			committed[m.MemberID] = max(committed[m.MemberID], o.CommitTime)
 		}
@@ -105,6 +128,33 @@ func StuckMembers(d *api.GroupDescription, series []api.Series, now time.Time) m
 		}
 	}
 	return stuck
+}
+
+// showsProgress reports whether the lag of a partition says how a member is doing. The group may have stopped reading
+// the topic. Without a committed offset, the member may have begun at the end of the log, or never commit.
+func showsProgress(o *api.GroupOffset) bool { return o.MemberID != "" && o.Offset >= 0 }
+
+// unchangedFor returns how long none of a group's offsets has advanced, or 0 if that is unknown. Clients such as
+// aiokafka keep committing the same offsets while the application hangs.
+func unchangedFor(series []api.Series) time.Duration {
+	if !slices.ContainsFunc(series, func(s api.Series) bool { return s.Measure == api.CommittedRecords }) {
+		return 0
+	}
+	rates := Sum(series, api.CommittedRecords, nil)
+	for back := range len(rates) {
+		if rates[len(rates)-1-back] != 0 {
+			return time.Duration(back) * api.HistoryStep
+		}
+	}
+	// A series that has only zeros has no points.
+	return time.Duration(max(len(Sum(series, api.Lag, nil))-1, 0)) * api.HistoryStep
+}
+
+// hasLateMember reports whether a member is far enough behind for the growth of the lag to be reported.
+func hasLateMember(d *api.GroupDescription) bool {
+	return slices.ContainsFunc(d.Offsets, func(o api.GroupOffset) bool {
+		return showsProgress(&o) && o.LagTime >= behindAfter
+	})
 }
 
 // usualLag returns the longest lag time after which a group has made progress, without its newest points. A group that
@@ -142,7 +192,7 @@ func concernOfGroup(d *api.GroupDescription, series []api.Series, now time.Time)
 	case len(d.Members) == 0 && late >= readers.Patience(usualLag(series, 0)):
 		c.What = fmt.Sprintf("Group %s has no members: its lag is %s.", d.Group, counted(Last(lag), "record"))
 		c.Next = "That is normal between the runs of a job. Otherwise, start its consumers."
-	case len(d.Members) > 0 && late >= behindAfter && unusuallyLate:
+	case hasLateMember(d) && unusuallyLate:
 		c.What = fmt.Sprintf("Group %s falls behind: its lag grows by %s a minute.", d.Group,
 			humanize.Comma(int64(perMinute)))
 		c.Urgent = true

@@ -83,6 +83,22 @@ type application struct {
 	running count
 	// notReady is set if the messages that wait are delayed, or wait for their next attempt.
 	notReady bool
+	// repeatsCommits is set for a member that commits its offsets in the background, whether they have changed or not.
+	repeatsCommits bool
+	// adjust changes the description of a group.
+	adjust func(*api.GroupDescription)
+}
+
+func (a application) with(adjust func(*api.GroupDescription)) application {
+	a.adjust = adjust
+	return a
+}
+
+func noCommits(d *api.GroupDescription)  { d.Offsets[0].Offset, d.Offsets[1].Offset = -1, -1 }
+func otherTopic(d *api.GroupDescription) { d.Offsets[0].MemberID, d.Offsets[1].MemberID = "", "" }
+
+func push(s *api.Series, point int64) {
+	s.Points = append(s.Points[max(0, len(s.Points)+1-api.HistoryPoints):], point)
 }
 
 // run calls look after each step with the arrival times of the backlog.
@@ -113,12 +129,14 @@ var epoch = time.Unix(1_800_000_000, 0)
 func (a application) asGroup(name string) situation {
 	return situation{name, func() observed {
 		lag, lagMs := api.Series{Measure: api.Lag}, api.Series{Measure: api.LagTime}
+		commits := api.Series{Measure: api.CommittedRecords}
 		var committed, absent time.Duration
 		return a.run(func(o *observed, at time.Duration, backlog []time.Duration, finished int) {
 			age := ageOf(backlog, at)
-			lag.Points = append(lag.Points[max(0, len(lag.Points)+1-api.HistoryPoints):], int64(len(backlog)))
-			lagMs.Points = append(lagMs.Points[max(0, len(lagMs.Points)+1-api.HistoryPoints):], age.Milliseconds())
-			if finished > 0 {
+			push(&lag, int64(len(backlog)))
+			push(&lagMs, age.Milliseconds())
+			push(&commits, int64(finished))
+			if finished > 0 || a.repeatsCommits {
 				committed = at
 			}
 			d := api.GroupDescription{Group: "g", Offsets: make([]api.GroupOffset, 2)}
@@ -130,8 +148,14 @@ func (a application) asGroup(name string) situation {
 			} else {
 				absent = at
 			}
+			if a.adjust != nil {
+				a.adjust(&d)
+			}
 			if at >= settled {
-				o.note(at, concernOfGroup(&d, []api.Series{lag, lagMs}, epoch.Add(at)))
+				o.note(at, concernOfGroup(&d, []api.Series{lag, lagMs, commits}, epoch.Add(at)))
+			}
+			if a.adjust != nil { // the metrics do not know the members
+				return
 			}
 			o.scrape(at, `consumergroup_lag{consumergroup="g",topic="t"}`, len(backlog))
 			o.scrape(at, `consumergroup_lag_seconds{consumergroup="g",topic="t"}`, age.Seconds())

@@ -23,6 +23,7 @@ var (
 	steady       = application{arrive: trickle, finish: plenty, running: always}
 	idle         = application{arrive: never, finish: never, running: always}
 	hanging      = application{arrive: trickle, finish: plenty.then(never), running: always}
+	repeating    = application{arrive: trickle, finish: plenty.then(never), running: always, repeatsCommits: true}
 	hangingAtEnd = application{arrive: once(fault, 100), finish: never, running: always}
 	crashed      = application{arrive: trickle, finish: plenty.then(never), running: always.then(never)}
 	tooSlow      = application{arrive: trickle.then(every(step, 40)), finish: trickle, running: always}
@@ -53,11 +54,14 @@ var verdicts = []struct {
 	{"act now: Group g is stuck", hanging.asGroup("a member hangs"), []situation{
 		steady.asGroup("a member keeps up"), idle.asGroup("no records arrive"),
 		rareCommits.asGroup("a sink commits every 12 minutes")}},
+	{"act now: Group g is stuck", repeating.asGroup("a member hangs, and its client repeats the commits"), []situation{
+		hanging.with(noCommits).asGroup("a member reads and never commits")}},
 	{"notice: Group g is stuck", hangingAtEnd.asGroup("a member hangs, and no more records arrive"), []situation{
 		draining.asGroup("a member drains one partition after the other"),
 		longJobs.asGroup("each record takes 4 minutes")}},
 	{"act now: Group g falls behind", tooSlow.asGroup("a member has half of the necessary speed"), []situation{
-		bursts.asGroup("records arrive in bursts")}},
+		bursts.asGroup("records arrive in bursts"),
+		hanging.with(otherTopic).asGroup("the group has moved to another topic")}},
 	{"notice: Group g has no members", crashed.asGroup("the members have crashed"), []situation{
 		hourlyJob.asGroup("a group runs hourly")}},
 	{"act now: The queue q is stuck", hanging.asQueue("the only worker hangs"), []situation{

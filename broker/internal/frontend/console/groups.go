@@ -126,8 +126,7 @@ func groupPage(q *request) (any, string, error) {
 	if err != nil {
 		return nil, name, err
 	}
-	series, err := q.broker.History(q.Context(),
-		api.HistoryRequest{Type: api.ResourceGroup, Name: name, Points: api.HistoryPoints})
+	series, err := overview.GroupHistory(q.Context(), whole(q.broker), name)
 	if err != nil {
 		return nil, name, err
 	}
