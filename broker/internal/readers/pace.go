@@ -33,7 +33,8 @@ func (o *Observation) oldest() time.Time { return o.At.Add(-time.Duration(o.AgeM
 type Stall struct {
 	For      time.Duration
 	InFlight int64
-	// Grows is set if the backlog has grown meanwhile.
+	// Grows is set if the backlog has grown meanwhile, and not only by messages that the workers have taken. Celery's
+	// workers hold tasks until they are due.
 	Grows bool
 }
 
@@ -51,7 +52,7 @@ type Pace struct {
 // Observe takes the next observation.
 func (p *Pace) Observe(o Observation) {
 	progress := p.last.hasWork() && p.hasProgressed(&o)
-	if progress {
+	if progress && p.served { // the wait for the first worker is no pause
 		p.notePause(o.At)
 	}
 	if o.Delivered > 0 || o.Delivered == Unknown && progress {
@@ -63,9 +64,15 @@ func (p *Pace) Observe(o Observation) {
 	p.last = o
 }
 
-// hasProgressed also counts messages that have expired or become dead letters.
+// hasProgressed also counts messages that have expired or become dead letters, unless the workers have only kept what
+// they had.
 func (p *Pace) hasProgressed(o *Observation) bool {
-	if o.Finished != p.last.Finished || o.Backlog < p.last.Backlog {
+	switch {
+	case o.Finished != p.last.Finished:
+		return true
+	case o.InFlight > 0 && o.InFlight == p.last.InFlight && o.Delivered == p.last.Delivered:
+		return false
+	case o.Backlog < p.last.Backlog:
 		return true
 	}
 	return o.AgeMs >= 0 && p.since.AgeMs >= 0 && o.oldest().Sub(p.since.oldest()) > ageJitter
@@ -81,12 +88,13 @@ func (p *Pace) notePause(ended time.Time) {
 // Stall returns false unless messages wait in vain. A queue that has never had a worker is not stalled, and neither is
 // one that has no worker and gets no messages.
 func (p *Pace) Stall() (Stall, bool) {
-	s := Stall{For: p.last.At.Sub(p.since.At), InFlight: p.last.InFlight, Grows: p.last.Backlog > p.since.Backlog}
+	grown, waiting := p.last.Backlog > p.since.Backlog, p.last.Ready > 0
+	s := Stall{For: p.last.At.Sub(p.since.At), InFlight: p.last.InFlight, Grows: grown && waiting}
 	if s.For < Patience(p.usual) {
 		return Stall{}, false
 	}
 	if s.InFlight > 0 {
-		return s, s.Grows || p.last.Ready > 0
+		return s, grown || waiting
 	}
-	return s, s.Grows && p.served
+	return s, grown && p.served
 }

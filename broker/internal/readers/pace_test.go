@@ -14,6 +14,19 @@ func TestPaceWithoutAcknowledgements(t *testing.T) {
 		"a queue in which messages wait until they expire": {func(s int64) Observation {
 			return Observation{Backlog: s, Ready: s, AgeMs: 1000 * s}
 		}, false},
+		"a worker hangs while the other messages expire": {func(s int64) Observation {
+			ready := 30 + s%10
+			return Observation{Backlog: 4 + ready, Ready: ready, InFlight: 4, AgeMs: 1000 * s, Delivered: 4}
+		}, true},
+		"a worker rejects one message after the other": {func(s int64) Observation {
+			return Observation{Backlog: 1000 - s, Ready: 999 - s, InFlight: 1, AgeMs: 1000 * s, Delivered: 1 + s}
+		}, false},
+		"the first worker comes late, and hangs after one message": {func(s int64) Observation {
+			if s < 200 {
+				return Observation{Backlog: 9, Ready: 9, AgeMs: 1000 * s}
+			}
+			return Observation{Backlog: 8, Ready: 7, InFlight: 1, AgeMs: 1000 * s, Delivered: 2, Finished: 1}
+		}, true},
 		"a Pulsar subscription that is too slow": {func(s int64) Observation {
 			return Observation{Backlog: s, Ready: s, AgeMs: 900 * s, Delivered: Unknown, Finished: Unknown}
 		}, false},
@@ -32,5 +45,16 @@ func TestPaceWithoutAcknowledgements(t *testing.T) {
 		if stall, stalled := p.Stall(); stalled != c.stalled {
 			t.Errorf("%s: stalled: %t, %+v", name, stalled, stall)
 		}
+	}
+}
+
+func TestHeldTasksAreNoGrowingBacklog(t *testing.T) {
+	var p Pace
+	for second := int64(1); second < 180; second += 5 {
+		p.Observe(Observation{At: time.Unix(second, 0), Backlog: second, InFlight: second, AgeMs: 1000 * second,
+			Delivered: second})
+	}
+	if stall, stalled := p.Stall(); !stalled || stall.Grows {
+		t.Errorf("stalled: %t, %+v", stalled, stall)
 	}
 }

@@ -113,8 +113,10 @@ func (m *Service) idleDeadLetters(ctx context.Context, s *metadata.State) (entri
 	return entries
 }
 
-// unattended is false for a queue whose workers have just finished their messages. Such a queue often gets its work as
-// the dead letters of another, which delays them.
+// unattended is false for a queue whose workers have just finished their messages, or come for them every minute. Such
+// a queue often gets its work as the dead letters of another, which delays them.
 func (m *measure) unattended() bool {
-	return m.Backlog > 0 && m.InFlight == 0 && m.Rates.Deliveries().PerSecond == 0
+	deliveries := m.Rates.Deliveries()
+	awaitsWorker := deliveries.Total > 0 && m.AgeMs >= 0 && m.AgeMs < readers.StuckAfter.Milliseconds()
+	return m.Backlog > 0 && m.InFlight == 0 && deliveries.PerSecond == 0 && !awaitsWorker
 }
