@@ -259,7 +259,7 @@ func TestRealPrometheus(t *testing.T) {
 	stop()
 
 	brokers.Kill(2)
-	p.fires("FlotillaBrokerAway", "FlotillaPartitionsOffline", "FlotillaUnderReplicated")
+	p.fires("FlotillaBrokerAway", "FlotillaPartitionsOffline", "FlotillaQuorumLost", "FlotillaUnderReplicated")
 	if err := brokers.Start(ctx, 2); err != nil {
 		t.Fatal(err)
 	}
