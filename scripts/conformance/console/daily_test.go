@@ -48,6 +48,10 @@ func (p *tab) fits(name string) {
 		if got := ask[int64](p, `document.documentElement.scrollWidth`); got > width {
 			p.t.Errorf("%s is %d pixels wide in a window of %d", name, got, width)
 		}
+		const overflows = `[...document.querySelectorAll(".broker")].some((c) => c.scrollWidth > c.clientWidth)`
+		if ask[bool](p, overflows) {
+			p.t.Errorf("%s: a broker's figures overflow their card in a window of %d pixels", name, width)
+		}
 	}
 }
 
