@@ -137,7 +137,9 @@ func testDisconnectWebSocket(s suite) {
 	s.must(err)
 	connect := []byte("CONNECT\naccept-version:1.2\nhost:/\nclient-id:conns-page\n\n\x00")
 	s.must(ws.WriteFrame(nc, ws.MaskFrame(ws.NewTextFrame(connect))))
-	s.ok(ws.ReadFrame(nc))
+	connected, err := ws.ReadHeader(nc)
+	s.must(err)
+	s.ok(io.CopyN(io.Discard, nc, connected.Length))
 	if c := disconnectClient(s, "stomp", "conns-page"); !c.WebSocket {
 		s.Errorf("not listed as WebSocket: %+v", c)
 	}
