@@ -39,7 +39,7 @@ func testReadersAndFlow(s suite) {
 	s.must(s.admin.CommitOffsets(s.Context(), "flow-<b>evil</b>",
 		map[client.TopicPartition]client.Commit{{Topic: "flow-orders"}: {Offset: 1, LeaderEpoch: -1}}))
 
-	root.shows(billingPage, "subscription of", "backlog <b>3</b>", "Oldest message", "only the largest backlogs",
+	root.shows(billingPage, "subscription of", "backlog <b>3</b>", "Oldest message", "always sample the largest backlogs",
 		"pause-reader")
 	root.shows("/topic?name=flow-orders", "/flow?topic=flow-orders", "name=flow-billing")
 	root.shows("/queue?name=flow-billing", "/flow?topic=flow-orders", "Acknowledged")
