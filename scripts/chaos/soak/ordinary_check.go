@@ -63,18 +63,6 @@ func refusedTransactions(_ timeline, p period) int {
 	return 2 * (1 + int(p.length()/(oversizedEvery*transactionPause)))
 }
 
-func errorsLike(text string) occasions {
-	pattern := regexp.MustCompile(text)
-	return func(h timeline, p period) (n int) {
-		for _, i := range h.incidents {
-			if i.harm == failure && p.overlaps(i.span) && pattern.MatchString(i.text) {
-				n++
-			}
-		}
-		return n
-	}
-}
-
 func matchesName(pattern, name string) bool {
 	return pattern == "" || regexp.MustCompile("^(?:"+pattern+")$").MatchString(name)
 }

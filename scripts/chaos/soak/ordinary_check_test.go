@@ -51,13 +51,7 @@ func TestOrdinaryRules(t *testing.T) {
 			time.Sleep(length)
 		}
 	}
-	repeat := func(times int, cause error) func(*workload) {
-		return func(w *workload) {
-			w.note(cause)
-			deliver(make([]string, 1+times)...)(w)
-		}
-	}
-	lost := errors.New("unable to join group session: unable to dial: connection refused")
+	repeat := func(times int) func(*workload) { return deliver(make([]string, 1+times)...) }
 	refuse := func(w *workload) { w.note(sessionError{errors.New("refused"), unknownBroker, time.Now()}) }
 	for name, tc := range map[string]struct {
 		application, event string
@@ -69,10 +63,8 @@ func TestOrdinaryRules(t *testing.T) {
 		"redelivery at a stop":      {"amqp-delayed", "rolling-restart", deliver("a", ""), ""},
 		"redelivery without a stop": {"amqp-delayed", "deployment", deliver("a", ""), duplicate},
 		"second copy":               {"amqp-delayed", "rolling-restart", deliver("a", "b"), duplicate},
-		"more than the prefetch":    {"amqp-delayed", "rolling-restart", repeat(delayedBurst+1, nil), duplicate},
-		"lost commit":               {"kafka-franz-go", "rolling-restart", repeat(1, nil), duplicate},
-		"lost coordinator":          {"kafka-franz-go", "rolling-restart", repeat(uncommittedRecords, lost), ""},
-		"both lost":                 {"kafka-franz-go", "broker-down", repeat(uncommittedRecords+1, lost), duplicate},
+		"more than the prefetch":    {"amqp-delayed", "rolling-restart", repeat(delayedBurst + 1), duplicate},
+		"lost commit":               {"kafka-franz-go", "rolling-restart", repeat(1), duplicate},
 		"own broker stops":          {"mqtt", "rolling-restart", disconnect(0, 1), ""},
 		"once per stop and client":  {"mqtt", "rolling-restart", disconnect(0, 2*probeClients), ""},
 		"once more":                 {"mqtt", "rolling-restart", disconnect(0, 2*probeClients+1), disconnection},

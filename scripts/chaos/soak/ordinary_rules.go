@@ -5,9 +5,6 @@ import "time"
 const (
 	stopEvents  = "rolling-restart|broker-down"
 	faultEvents = ".*-blip|.*-pause|packet-loss"
-
-	// lostCoordinator matches the error with which a member of franz-go gives up its partitions.
-	lostCoordinator = "^unable to join group session: unable to dial: .*connection refused"
 )
 
 // These follow from the applications. All clients of an application can be at the broker that stops.
@@ -61,17 +58,6 @@ var unavoidable = []rule{
 		reason: "If no batch follows a refused one, librdkafka fails its next transaction, on Kafka too.",
 		harms:  []harm{failure}, text: "after a lone refusal: .*OUT_OF_ORDER_SEQUENCE_NUMBER",
 		per: refusedTransactions, most: bounds{"kafka-librdkafka-transactions": 1},
-	},
-	{
-		reason: "franz-go stops looking for its coordinator after two refused connections, and knows a stopped broker " +
-			"twice: as a seed, and from the metadata.",
-		harms: []harm{failure}, events: stopEvents, text: lostCoordinator, sporadic: true,
-		per: stops, most: bounds{"kafka-franz-go|kafka-franz-go-slow": 1, "kafka-franz-go-groups": largeGroupMembers},
-	},
-	{
-		reason: "A member that has stopped looking for its coordinator rejoins, and repeats uncommitted records.",
-		harms:  []harm{duplicate}, events: stopEvents, text: "redelivered", sporadic: true,
-		per: errorsLike(lostCoordinator), most: bounds{"kafka-franz-go|kafka-franz-go-slow": uncommittedRecords},
 	},
 	{
 		reason: "Paho disconnects without acknowledging the message that it is handling.",
