@@ -446,7 +446,7 @@ bench-declare: build ## Time the declaration of the first and the 2,000th durabl
 	@$(GO) build -o bin/declare ./scripts/bench/declare
 	@./bin/declare -flotilla bin/flotilla $(ARGS)
 
-bench-peers: build ## Benchmark against NATS JetStream and Apache Kafka; ARGS=-quick: Kafka and the floors, in 16 minutes
+bench-peers: build ## Benchmark against NATS JetStream and Apache Kafka; ARGS=-quick: Kafka and the baselines, in 16 minutes
 	cd scripts/bench/peers && $(GO) build -o ../../../bin/nats-server github.com/nats-io/nats-server/v2 && $(GO) build -o ../../../bin/benchpeers .
 	@./bin/benchpeers -flotilla bin/flotilla -nats bin/nats-server -kafka bin/kafka $(ARGS)
 

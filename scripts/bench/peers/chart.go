@@ -30,7 +30,7 @@ var chartPanels = []chartPanel{
 }
 
 var chartBars = []struct{ column, name, colour string }{
-	{ourName, "Flotilla", "#0b63ce"}, {kafkaName, "Kafka", "#e08a1e"}, {floorName, "Floor", "#c3c9d1"},
+	{ourName, "Flotilla", "#0b63ce"}, {kafkaName, "Kafka", "#e08a1e"}, {floorName, "Baseline", "#c3c9d1"},
 }
 
 func chartOfFiles(path string, files []string) error {
@@ -62,10 +62,10 @@ func writeChart(path, tables string) error {
 	width, height := chartMargin+2*panelWidth, 2*chartMargin+(n+1)/2*panelHeight+8
 	return os.WriteFile(path, fmt.Appendf(nil, `<svg xmlns="http://www.w3.org/2000/svg" width="%[1]d" height="%[2]d"
  viewBox="0 0 %[1]d %[2]d" role="img" font-family="Helvetica, Arial, sans-serif" font-size="13" fill="#1f2328">
-<title>Flotilla beside Kafka and the floor under the keyed load</title>
+<title>Flotilla beside Kafka and the baseline under the keyed load</title>
 <rect width="100%%" height="100%%" rx="6" fill="#fff"/>
 %[3]s<text x="%[4]d" y="%[5]d" font-size="12" fill="#59636e">Keyed records of 1 KiB, three replicas. Flotilla syncs
- every write, and Kafka does not. The floor is the limit without a broker.</text>
+ every write, and Kafka does not. The baseline has no broker.</text>
 </svg>
 `, width, height, b.String(), chartMargin, height-chartMargin), 0o644)
 }
@@ -75,7 +75,7 @@ func (p chartPanel) draw(b *strings.Builder, left, top int, values map[string]fl
 <text y="12" font-weight="bold">%s</text>
 <text y="30" font-size="12" fill="#59636e">%s</text>
 `, left, top, p.title, p.detail)
-	const barLeft = 56
+	const barLeft = 62
 	largest, y := slices.Max(slices.Collect(maps.Values(values))), 40
 	for _, bar := range chartBars {
 		value, ok := values[bar.column]

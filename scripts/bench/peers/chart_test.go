@@ -36,7 +36,7 @@ func TestChartShowsTheMediansToScale(t *testing.T) {
 	if err := xml.Unmarshal(svg, &got); err != nil {
 		t.Fatal(err)
 	}
-	if !slices.Equal(got.Texts[2:], []string{"Flotilla", "9,000", "Floor", "27,000"}) ||
+	if !slices.Equal(got.Texts[2:], []string{"Flotilla", "9,000", "Baseline", "27,000"}) ||
 		!slices.Equal(got.Bars, []bar{{barWidth / 3}, {barWidth}}) {
 		t.Errorf("the chart has %+v", got)
 	}

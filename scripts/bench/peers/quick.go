@@ -50,7 +50,7 @@ func (c *config) allParts() map[string]part {
 		"volumes":    {"On emulated volumes", all, c.onVolumes},
 		"queues":     {"Queues", builds, c.queuesInBatches},
 		"trickle":    {"300 partitions", own, alone(1, trickleTrial())},
-		"compaction": {"Compaction (its floor is cleanup.policy=delete)", own[:1], alone(1, c.compactionTrial())},
+		"compaction": {"Compaction (its baseline is cleanup.policy=delete)", own[:1], alone(1, c.compactionTrial())},
 		"growth":     {"Ten times the data", []string{c.storedName(growth), c.storedName(1)}, alone(1, growthTrial())},
 		"builds":     {"Two builds", []string{ourName, earlierName}, c.builds},
 	}
@@ -157,10 +157,10 @@ func (c *config) queuesInBatches(ctx context.Context, results *report) error {
 }
 
 const kafkaFloors = `
-Floors ("machine") have no broker. For latency, one process copies and syncs to three files, without linger. For
+Baselines ("machine") have no broker. For latency, one process copies and syncs to three files, without linger. For
 producing and the keyed load at full speed, the disk takes three synced copies. For consuming and draining, one consumer
-reads from a server that only calls sendfile. The floor of the producers' latency during the backlog is the keyed load
-at 5,000 records/s, and that of the load past the retention limit is the same load before the limit.
+reads from a server that only calls sendfile. The baseline of the producers' latency during the backlog is the keyed
+load at 5,000 records/s, and that of the load past the retention limit is the same load before the limit.
 `
 
 // besideKafka lists the keyed load first, because the last round may have no time for the later rows.

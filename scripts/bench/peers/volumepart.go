@@ -28,7 +28,7 @@ const (
 	volumeNotes = `
 "600 IOPS" is a fifth of a gp3, with 25 MiB/s. The file system is XFS unless a row names another. A rate at full speed
 includes the time to write what was deferred: after the load for Flotilla, and during it for Kafka.
-The floor ("machine") is calculated from the volumes' bandwidth.
+The baseline ("machine") is calculated from the volumes' bandwidth.
 `
 )
 
