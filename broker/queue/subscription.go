@@ -133,8 +133,8 @@ func (t *term) tendAsQueue(name string, settings *Settings) {
 // restored under another name has such groups. The caller has confirmed the settings, and repeats the call while the
 // group has open messages.
 func (t *term) releaseAbandoned(name string) {
-	// The deletion of a topic removes the settings before it ends the term and the consumers, who would get their own
-	// messages again.
+	// Adopted locks still have consumers. The deletion of a topic removes the group's settings before it cancels those
+	// consumers, and a release in between would deliver their messages to them again.
 	if g := t.knownGroupTerm(name); g != nil && g.adopted.Load() {
 		return
 	}

@@ -33,8 +33,8 @@ func (o *Observation) oldest() time.Time { return o.At.Add(-time.Duration(o.AgeM
 type Stall struct {
 	For      time.Duration
 	InFlight int64
-	// Grows is set if the backlog has grown meanwhile, and not only by messages that the workers have taken. Celery's
-	// workers hold tasks until they are due.
+	// Grows is set if the backlog has grown meanwhile and messages wait for a worker. The backlog alone proves nothing,
+	// because Celery's workers take every task at once and hold it until it is due.
 	Grows bool
 }
 
@@ -64,8 +64,8 @@ func (p *Pace) Observe(o Observation) {
 	p.last = o
 }
 
-// hasProgressed also counts messages that have expired or become dead letters, unless the workers have only kept what
-// they had.
+// hasProgressed also counts messages that have expired or become dead letters. It does not count them while the workers
+// hold the same messages as before, because a queue with a TTL keeps shrinking beside a worker that hangs.
 func (p *Pace) hasProgressed(o *Observation) bool {
 	switch {
 	case o.Finished != p.last.Finished:
