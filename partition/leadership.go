@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/flotilla-log/flotilla/partition/shim"
 )
 
 // leadership is what reconsider knew and told last. Only reconsider touches it.
@@ -167,8 +169,9 @@ func (r *Replica) changing(ctx context.Context, begin func() (f raft.Future, und
 }
 
 // answer waits for raft's answer, or until raft has ended. A raft that was shut down never answers for what it has
-// committed and not applied. The goroutine that asked it then stays behind.
+// committed and not applied.
 func (r *Replica) answer(f raft.Future) error {
+	shim.EndWith(f, r.halted)
 	done := make(chan error, 1)
 	go func() { done <- f.Error() }()
 	select {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/flotilla-log/flotilla/partition/shim"
 )
 
 const (
@@ -153,9 +155,9 @@ type transferFuture struct {
 	term uint64
 }
 
-// Error implements raft.Future. A raft that is shut down never answers a transfer that it has not begun. The goroutine
-// that asked it then stays behind.
+// Error implements raft.Future. A raft that is shut down never answers a transfer that it has not begun.
 func (f *transferFuture) Error() error {
+	shim.EndWith(f.Future, f.r.halted)
 	done := make(chan error, 1)
 	go func() { done <- f.Future.Error() }()
 	timer := time.NewTimer(transferMax)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
+	"github.com/flotilla-log/flotilla/partition/shim"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
@@ -147,9 +148,11 @@ func (n *Node) applyHere(ctx context.Context, data []byte) (outcome, error) {
 	}
 }
 
-// waitFuture waits for a Raft future or the context. A future that is given up ends by itself when its operation does,
-// at the latest when Raft shuts down.
+// waitFuture waits for a Raft future or the context. A future that is given up must not be used again.
 func waitFuture(ctx context.Context, f raft.Future) error {
+	givenUp := make(chan struct{})
+	defer close(givenUp)
+	shim.EndWith(f, givenUp)
 	done := make(chan error, 1)
 	go func() { done <- f.Error() }()
 	select {
