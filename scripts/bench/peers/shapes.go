@@ -162,25 +162,38 @@ func (r *run) agedTopic(ctx context.Context, shards int) (string, error) {
 	return l.topic, l.run(ctx, func() bool { return l.bytes() < agedBytes })
 }
 
-// shaped times a shape from its first batch until the volumes hold everything.
-func (v *volumeRow) shaped(ctx context.Context, label string, s shape) error {
+// steadyLoad returns a load on an aged topic, after the volumes have written all that its preparation has left.
+//
+// With many partitions, the load also runs for a while. The journal then has its size for this load, and has synced the
+// files of the earlier recovery points. Those syncs would take a fifth of the timed part, and more for a build that
+// puts them off for longer.
+func (v *volumeRow) steadyLoad(ctx context.Context, s shape) (*shapedLoad, error) {
 	topic, err := v.agedTopic(ctx, s.shards)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	l, err := v.sys.(shapeSystem).newShapedLoad(ctx, topic, s)
+	if err != nil {
+		return nil, err
+	}
+	if s.shards == wideShards {
+		if err := v.limited(ctx, l); err != nil {
+			return nil, err
+		}
+	}
+	v.volumes.limit(volume.Limits{})
+	_, err = v.volumes.drain(ctx)
+	return l, err
+}
+
+// shaped times a shape from its first batch until the volumes hold everything.
+func (v *volumeRow) shaped(ctx context.Context, label string, s shape) error {
+	l, err := v.steadyLoad(ctx, s)
 	if err != nil {
 		return err
 	}
 	if s.shards == wideShards {
-		if err := v.limited(ctx, l); err != nil { // the journal takes its size for this load
-			return err
-		}
 		v.length *= 3 // a journal that has grown is synced every 15 s
-	}
-	v.volumes.limit(volume.Limits{})
-	if _, err := v.volumes.drain(ctx); err != nil {
-		return err
 	}
 	began, before := time.Now(), v.volumes.counts()
 	err = v.limited(ctx, l)

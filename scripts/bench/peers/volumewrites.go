@@ -10,18 +10,18 @@ import (
 
 func fullSpeedTrial(name, label string, limits volume.Limits, shards, clients int) trial {
 	return volumeTrial(name, limits, func(v *volumeRow, ctx context.Context) error {
-		if shards == wideShards && limits == fifthOfGP3 {
-			v.length *= 3 // the producers' buffers alone hold ten seconds of this load
-		}
 		return v.fullSpeed(ctx, label, shards, clients)
 	})
 }
 
 // fullSpeed times the keyed load from its first record until all are consumed and the volumes hold everything.
 func (v *volumeRow) fullSpeed(ctx context.Context, label string, shards, clients int) error {
-	topic, err := v.agedTopic(ctx, shards)
+	prepared, err := v.steadyLoad(ctx, shape{shards: shards, records: 15, width: 50})
 	if err != nil {
 		return err
+	}
+	if shards == wideShards && v.limits == fifthOfGP3 {
+		v.length *= 3 // the producers' buffers alone hold ten seconds of this load
 	}
 	var start, arrived, written time.Time
 	var before, used volume.Counts
@@ -38,7 +38,7 @@ func (v *volumeRow) fullSpeed(ctx context.Context, label string, shards, clients
 		v.volumes.limit(volume.Limits{})
 	}
 	// The bound on the records keeps a system that does not sync from deferring minutes of work.
-	k, err := v.profiledLoad(ctx, v.trial, out, keyedLoad{topic: topic, timed: millis(v.length),
+	k, err := v.profiledLoad(ctx, v.trial, out, keyedLoad{topic: prepared.topic, timed: millis(v.length),
 		batchBytes: defaultBatchBytes, clients: clients, recordsMax: v.records(v.length * 3 / 2)})
 	if err := errors.Join(err, drainErr); err != nil {
 		return err
