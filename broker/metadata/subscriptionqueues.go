@@ -35,22 +35,34 @@ func (s *State) SubscriptionQueue(name string) (SubscriptionQueue, bool) {
 }
 
 func (s *State) subscriptionQueue(name string, set map[string]string) (SubscriptionQueue, bool) {
-	if set[api.SubscriptionQueue] == "" || set[api.SubscriptionDetached] != "" {
+	if set[api.SubscriptionQueue] == "" {
 		return SubscriptionQueue{}, false
 	}
-	id, err := hex.DecodeString(set[api.SubscriptionQueue])
-	t := s.Topic(s.SubscribedTopic(set[api.SubscriptionTopic]))
-	if err != nil || len(id) != 16 || t == nil || t.Internal || t.Kind != KindData {
+	return queueOnTopic(s.Topic(s.SubscribedTopic(set[api.SubscriptionTopic])), name, set)
+}
+
+// queueOnTopic is subscriptionQueue for a caller that has looked up the subscription's topic, which may be nil.
+func queueOnTopic(t *Topic, name string, set map[string]string) (SubscriptionQueue, bool) {
+	if t == nil || t.Internal || t.Kind != KindData || set[api.SubscriptionDetached] != "" {
 		return SubscriptionQueue{}, false
 	}
-	return SubscriptionQueue{Name: name, Topic: t, nonce: set[api.SubscriptionQueue]}, true
+	nonce := set[api.SubscriptionQueue]
+	if id, err := hex.DecodeString(nonce); err != nil || len(id) != 16 {
+		return SubscriptionQueue{}, false
+	}
+	return SubscriptionQueue{Name: name, Topic: t, nonce: nonce}, true
 }
 
 // SubscriptionQueues yields the subscriptions of a topic that are queues, by name.
 func (s *State) SubscriptionQueues(t *Topic) iter.Seq[SubscriptionQueue] {
 	return func(yield func(SubscriptionQueue) bool) {
-		for name := range subscribersOf(s, t).queues.All() {
-			if q, ok := s.SubscriptionQueue(name); ok && !yield(q) {
+		subs := subscribersOf(s, t)
+		if subs.queues.Len() == 0 {
+			return
+		}
+		current := s.Topic(s.SubscribedTopic(t.SubscribedAs())) // t may be from an earlier State
+		for name := range subs.queues.All() {
+			if q, ok := queueOnTopic(current, name, subs.settings.At(name)); ok && !yield(q) {
 				return
 			}
 		}
