@@ -96,6 +96,8 @@ type Authenticator struct {
 	known  *known // passwords that were right
 	wrong  *known
 	former former
+	// revocations end the sessions of the credentials that Retire gets.
+	revocations revocations
 	// hashing bounds how many passwords are hashed at the same time, so that strangers cannot have all processors.
 	hashing chan struct{}
 	tokens  *tokens // nil: none are taken
@@ -151,10 +153,18 @@ func errRefused() error {
 // session is that of a user who has proved to know the password of c. It ends when the user is deleted or gets another
 // password.
 func (a *Authenticator) session(name string, m api.Mechanism, c Credential) api.Session {
-	return api.Session{Principal: api.Principal{Type: api.UserPrincipal, Name: name}, Revoked: func() bool {
+	replaced := func() bool {
 		now, ok := a.lookup(name, m)
 		return !ok || !bytes.Equal(now.StoredKey, c.StoredKey)
-	}}
+	}
+	s := api.Session{Principal: api.Principal{Type: api.UserPrincipal, Name: name}}
+	if replaced() { // during the login; it must not displace the revocation of the new credential
+		s.Revoked = func() bool { return true }
+		return s
+	}
+	revocation := a.revocations.of(formerKey{name, m}, c.StoredKey)
+	s.Revoked = func() bool { return revocation.done.Load() || replaced() }
+	return s
 }
 
 // Password implements api.Authenticator.

@@ -27,10 +27,12 @@ type formerKey struct {
 	mechanism api.Mechanism
 }
 
-// Retire notes that a user no longer has a credential. Attempts that prove it are still refused, but do not count as
-// guesses. A SCRAM client can prove it only if the user's new credential has the same salt and iterations.
+// Retire notes that a user no longer has a credential, and ends its sessions for good. Attempts that prove it are still
+// refused, but do not count as guesses. A SCRAM client can prove it only if the user's new credential has the same salt
+// and iterations.
 func (a *Authenticator) Retire(user string, m api.Mechanism, c Credential) {
 	f, key := &a.former, formerKey{user, m}
+	a.revocations.revoke(key, c.StoredKey)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.credentials == nil || len(f.credentials) >= formerMax {
