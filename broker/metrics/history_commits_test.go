@@ -21,3 +21,18 @@ func TestCommitRateHoldsBetweenSamples(t *testing.T) {
 		t.Errorf("the rates are %v, want %v", got, want)
 	}
 }
+
+// A new group that works through one partition after the other must not look like one that repeats its offsets.
+func TestFirstOffsetsAreNoStandstill(t *testing.T) {
+	h := &history{rings: map[seriesKey]remembered{}}
+	began := time.Now()
+	for _, sample := range []int{1, 2, 2, 3} {
+		h.steps++
+		h.putLags([]Lag{{Group: "g", Topic: "t", Committed: 1000 * int64(sample), Partitions: sample,
+			Measured: began.Add(time.Duration(sample) * 5 * time.Second)}}, 5)
+	}
+	got := h.rings[seriesKey{api.ResourceGroup, "g", "t", api.CommittedRecords}].newest(h.steps, 4)
+	if want := []int64{0, unknown, unknown, unknown}; !slices.Equal(got, want) {
+		t.Errorf("the rates are %v, want %v", got, want)
+	}
+}

@@ -80,8 +80,8 @@ func (h *history) forgetReaders() {
 	}
 }
 
-// putCommits records how fast a group's offsets advance. The first offset of a partition, a reset to an earlier offset
-// and the gap that a recovery leaves are no progress.
+// putCommits records how fast a group's offsets advance. A reset to an earlier offset and the gap that a recovery leaves
+// are no progress. When a partition gets its first offset, the group has advanced by an unknown number of records.
 func (h *history) putCommits(key seriesKey, before, now Lag, seconds float64) {
 	if !now.Measured.IsZero() && !before.Measured.IsZero() {
 		seconds = now.Measured.Sub(before.Measured).Seconds()
@@ -91,7 +91,11 @@ func (h *history) putCommits(key seriesKey, before, now Lag, seconds float64) {
 		if r := h.rings[key].ring; r != nil {
 			last = r[(h.steps-1)%len(r)]
 		}
-		h.put(key, float64(last))
+		h.putSigned(key, float64(last))
+		return
+	}
+	if before.Group != "" && now.Partitions > before.Partitions {
+		h.putSigned(key, unknown)
 		return
 	}
 	advance := now.Committed - before.Committed
