@@ -10,7 +10,8 @@ type deadLetterRoute struct {
 }
 
 // deadLetterTopics returns the topics of the queues that dead-letter exchanges lead to. It leaves out retry loops, in
-// which two queues pass their dead letters to each other, and one of them delays the next attempt.
+// which two queues pass their dead letters to each other, and the message TTL of one starts the next attempt. Without a
+// TTL, the dead letters stay until somebody rejects them.
 func deadLetterTopics(d *mq.Definitions) map[string]bool {
 	routes, exchanges := deadLetterRoutes(d.Queues), exchangesOf(d)
 	targets := map[deadLetterRoute]map[string]bool{}
@@ -19,19 +20,27 @@ func deadLetterTopics(d *mq.Definitions) map[string]bool {
 			targets[r] = exchanges.topicsBehind(r)
 		}
 	}
-	topics := map[string]bool{}
+	topics, hasTTL := map[string]bool{}, map[string]bool{}
+	for i := range d.Queues {
+		hasTTL[d.Queues[i].Name.Topic()] = d.Queues[i].Settings.MessageTTL != mq.Unlimited
+	}
 	follows := map[[2]deadLetterRoute]bool{} // the first route leads to a queue that has the second
+	expires := map[[2]deadLetterRoute]bool{} // such a queue has a TTL
 	for r, reached := range targets {
 		for topic := range reached {
 			topics[topic] = true
 			if next, ok := routes[topic]; ok && next != r {
-				follows[[2]deadLetterRoute{r, next}] = true
+				pair := [2]deadLetterRoute{r, next}
+				follows[pair] = true
+				expires[pair] = expires[pair] || hasTTL[topic]
 			}
 		}
 	}
 	for r, reached := range targets {
 		for topic := range reached {
-			if next, ok := routes[topic]; ok && follows[[2]deadLetterRoute{next, r}] {
+			next, ok := routes[topic]
+			back := [2]deadLetterRoute{next, r}
+			if ok && follows[back] && (hasTTL[topic] || expires[back]) {
 				delete(topics, topic)
 			}
 		}

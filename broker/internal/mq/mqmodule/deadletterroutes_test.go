@@ -4,12 +4,14 @@ import (
 	"maps"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
 func TestRetryLoopsAreNoDeadLetterQueues(t *testing.T) {
-	// Each queue is bound to the exchange of its own name, and names the exchange of its dead letters.
+	// Each queue is bound to the exchange of its own name, and names the exchange of its dead letters. Only the queue
+	// "wait" has a TTL.
 	for name, c := range map[string]struct {
 		queues map[string]string
 		want   []string
@@ -18,6 +20,8 @@ func TestRetryLoopsAreNoDeadLetterQueues(t *testing.T) {
 		"a policy for all queues":       {map[string]string{"work": "dead", "dead": "dead"}, []string{"dead"}},
 		"a retry loop":                  {map[string]string{"work": "wait", "wait": "work"}, nil},
 		"a chain that leads to its end": {map[string]string{"work": "a", "a": "b", "b": ""}, []string{"a", "b"}},
+		"a way back without a TTL": {
+			map[string]string{"work": "dead", "dead": "work"}, []string{"dead", "work"}},
 		"a retry loop beside a dead-letter queue": {
 			map[string]string{"work": "wait", "wait": "work", "other": "dead", "dead": ""}, []string{"dead"}},
 	} {
@@ -25,6 +29,10 @@ func TestRetryLoopsAreNoDeadLetterQueues(t *testing.T) {
 		for queue, exchange := range c.queues {
 			var q mq.Queue
 			q.Name = mq.Name{VHost: "/", Name: queue}
+			q.Settings.MessageTTL = mq.Unlimited
+			if queue == "wait" {
+				q.Settings.MessageTTL = time.Minute
+			}
 			if exchange != "" {
 				q.Settings.DeadLetterExchange = &exchange
 			}
