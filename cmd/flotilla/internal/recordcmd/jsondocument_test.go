@@ -158,6 +158,18 @@ func TestPiecesBeyondTheLookahead(t *testing.T) {
 	}
 }
 
+func TestMistakeFarIntoAPipedArrayEndsTheInput(t *testing.T) {
+	const elements = lookaheadBytesMax/1000 + 10
+	array := "[\n" + strings.Repeat(`"`+strings.Repeat("x", 1000)+"\",\n", elements) + "NaN,\n{\n}\n]\n"
+	o := autoOptions()
+	o.MaxLine = 2000
+	got := piecesOf(array, o)
+	want := fmt.Sprintf(`x" line %d: invalid JSON`, elements+2)
+	if !strings.Contains(got, want) || strings.Contains(got, "! ") {
+		t.Errorf("the input ends with %q", got[len(got)-120:])
+	}
+}
+
 // Each part of the input is followed by silence, in which the wanted pieces must come.
 func TestPiecesOfAnOpenPipe(t *testing.T) {
 	for _, steps := range [][]string{

@@ -17,6 +17,7 @@ type jsonReader struct {
 	keepsLines  bool // no line is released
 
 	document    *jsonDocument // nil between documents
+	valueBytes  int           // of the values that the document has given
 	hadDocument bool
 	hadValue    bool // a value of a document has been read
 	hadEnd      bool // a document has been read to its end
@@ -52,12 +53,14 @@ func (j *jsonReader) read() (piece, error) {
 			p, err := j.document.next()
 			if err == nil {
 				j.hadValue = true
+				j.valueBytes += len(p.text)
 				j.release(j.document.followed)
 			}
 			if err != io.EOF {
 				return p, err
 			}
 			j.document, j.hadEnd = nil, true
+			j.valueBytes = 0
 			j.release(false)
 		}
 		line, err := j.lines.next()

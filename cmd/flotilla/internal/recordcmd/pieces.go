@@ -25,6 +25,9 @@ const (
 // lookaheadTimeMax is how long a stream is held back, once, to find out whether it is JSON.
 const lookaheadTimeMax = time.Second
 
+// exportBytesMin is how much of an array shows that no log has printed it.
+const exportBytesMin = 1 << 20
+
 // checkedLinesMax is how many lines in braces are parsed before the rest are taken for whole values, which spares
 // NDJSON the cost.
 const checkedLinesMax = 1000
@@ -118,10 +121,12 @@ func (r *pieceReader) isWhole(line []byte) bool {
 }
 
 // readJSON goes over to lines where the input stops being JSON. A cut-off download still fails, which ends nothing.
+// So does a mistake far into one array, which is a damaged export and no log.
 func (r *pieceReader) readJSON() (piece, error) {
 	p, err := r.json.next()
 	isCutOff := r.json.hadValue && errors.Is(err, errCutOff)
-	if !errors.Is(err, errNotJSON) || isCutOff || r.options.inputFormat == inputJSON {
+	isExport := r.json.valueBytes > exportBytesMin
+	if !errors.Is(err, errNotJSON) || isCutOff || isExport || r.options.inputFormat == inputJSON {
 		return p, err
 	}
 	r.json = nil
