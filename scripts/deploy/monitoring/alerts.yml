@@ -114,13 +114,13 @@ groups:
           summary: "{{ $labels.instance }} has not completed a scrub for a week"
           runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillachecklate
       - alert: FlotillaGroupBehind
-        # A group that catches up is left out, and so is a job whose lag has been longer in the last two hours.
+        # A group that catches up is left out. So is an hourly job, whose lag has been longer, but under 75 minutes.
         expr: >-
           max by (job, consumergroup, topic) (flotilla_consumergroup_lag_seconds) > 600
           unless max by (job, consumergroup, topic) (flotilla_consumergroup_lag)
           < 0.99 * max by (job, consumergroup, topic) (flotilla_consumergroup_lag offset 5m)
           unless max by (job, consumergroup, topic) (flotilla_consumergroup_lag_seconds)
-          < 0.95 * max by (job, consumergroup, topic) (max_over_time(flotilla_consumergroup_lag_seconds[2h] offset 10m))
+          < 0.95 * (max by (job, consumergroup, topic) (max_over_time(flotilla_consumergroup_lag_seconds[2h] offset 10m)) < 4500)
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -149,22 +149,25 @@ groups:
           summary: "{{ $labels.kind }} {{ $labels.reader }} of topic {{ $labels.topic }} has a message that is {{ $value | humanizeDuration }} old"
           runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillabacklogold
       - alert: FlotillaBacklogGrowing
-        # A job whose backlog has been larger in the last two hours is left out.
+        # An hourly job is left out. Its messages have waited for longer, but for under 75 minutes.
         expr: >-
           max by (job, topic, kind, reader) (flotilla_reader_backlog_messages{kind!~"dead-letter-queue|iceberg-table"})
           > 1000 + max by (job, topic, kind, reader) (flotilla_reader_backlog_messages offset 10m)
-          unless max by (job, topic, kind, reader) (flotilla_reader_backlog_messages)
-          < max by (job, topic, kind, reader) (max_over_time(flotilla_reader_backlog_messages[2h] offset 10m))
+          unless max by (job, topic, kind, reader) (flotilla_reader_backlog_age_seconds)
+          < (max by (job, topic, kind, reader) (max_over_time(flotilla_reader_backlog_age_seconds[2h] offset 10m)) < 4500)
         for: 20m
         labels: {severity: warning}
         annotations:
           summary: "the backlog of {{ $labels.kind }} {{ $labels.reader }} of topic {{ $labels.topic }} has grown to {{ $value }} messages"
           runbook_url: https://github.com/flotilla-log/flotilla/blob/main/docs/operating/alerts.md#flotillabackloggrowing
       - alert: FlotillaDeadLetters
-        # A queue whose workers take the dead letters has only young ones.
+        # A queue whose workers take the dead letters has only young ones. So has a full one, but it never becomes short.
         expr: >-
           max by (job, topic) (flotilla_reader_backlog_messages{kind="dead-letter-queue"}) > 0
-          unless max by (job, topic) (flotilla_reader_backlog_age_seconds{kind="dead-letter-queue"}) < 240
+          unless (
+          max by (job, topic) (flotilla_reader_backlog_age_seconds{kind="dead-letter-queue"}) < 240
+          unless max by (job, topic) (min_over_time(flotilla_reader_backlog_messages{kind="dead-letter-queue"}[5m])) >= 100
+          )
         for: 1m
         labels: {severity: warning}
         annotations:

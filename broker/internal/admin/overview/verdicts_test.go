@@ -81,10 +81,21 @@ var verdicts = []struct {
 		draining.asGroup("a group drains a backlog")}},
 	{"FlotillaGroupBehind", crashed.asGroup("the members have crashed"), []situation{
 		hourlyJob.asGroup("a group runs hourly")}},
+	{"FlotillaGroupBehind", metrics("a group reads a week of history, and then crashes",
+		"consumergroup_lag_seconds 0x159 604800-30240x20 0x19 0+60x60", "consumergroup_lag 0x159 1000-50x20 0x19 0+9x60"),
+		[]situation{hourlyJob.asGroup("a group runs hourly")}},
 	{"FlotillaBacklogOld", hangingAtEnd.asQueue("the worker hangs"), []situation{
 		draining.asQueue("a worker drains a backlog")}},
 	{"FlotillaBacklogGrowing", tooSlow.asQueue("a worker has half of the necessary speed"), []situation{
 		hourlyJob.asQueue("a worker runs hourly"), bursts.asQueue("messages arrive in bursts")}},
+	{"FlotillaBacklogGrowing", metrics("workers drain a million messages, and then crash",
+		`reader_backlog_messages{kind="queue"} 0x159 1000000-50000x20 0x19 0+1000x60`,
+		`reader_backlog_age_seconds{kind="queue"} 0x159 0+60x20 0x19 0+60x60`), []situation{
+		hourlyJob.asQueue("a worker runs hourly")}},
+	{"FlotillaDeadLetters", metrics("dead letters overflow a full queue",
+		`reader_backlog_messages{kind="dead-letter-queue"} 0x139 1000x120`,
+		`reader_backlog_age_seconds{kind="dead-letter-queue"} 0x139 100x120`), []situation{
+		handled.asDeadLetters("workers take the dead letters")}},
 	{"FlotillaDeadLetters", oneLetter.asDeadLetters("one dead letter arrives"), []situation{
 		handled.asDeadLetters("workers take the dead letters")}},
 
