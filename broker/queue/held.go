@@ -19,10 +19,12 @@ func (a *Account) mayLend() bool {
 }
 
 // MayHoldMore reports whether a consumer without a prefetch limit may hold more than the largest prefetch count. With
-// keys or priorities it may not, because each delivery would look at all of its messages once they are requeued.
+// keys, priorities or a length limit it may not, because each delivery would look at all of its messages once they are
+// requeued.
 func (sub Subscription) MayHoldMore() bool {
 	settings := sub.s.cfg.Settings(sub.name)
-	return settings.HoldMore && !settings.Order && !settings.Priorities && sub.s.cfg.Account.mayLend()
+	looksAtAll := settings.Order || settings.Priorities || settings.policy.limited()
+	return settings.HoldMore && !looksAtAll && sub.s.cfg.Account.mayLend()
 }
 
 // exemption is a number of open messages.

@@ -73,6 +73,11 @@ func TestHeldMessagesCauseNoPressure(t *testing.T) {
 			t.Error("a queue with priorities lends")
 		}
 		p.alter(func(s *Settings) { s.Priorities = false })
+		p.setPolicy(func(p *Policy) { p.MaxBytes = 1 << 40 })
+		if p.service.Subscription("").MayHoldMore() {
+			t.Error("a queue with a length limit lends")
+		}
+		p.policy.Store(nil)
 		memory.Open("others").Add(1 << 30 / lendingShare)
 		if held := len(p.holdAll()); held != openMax || p.service.Subscription("").MayHoldMore() {
 			t.Errorf("with no memory to lend, consumers hold %d messages, or may hold more", held)
