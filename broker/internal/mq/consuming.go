@@ -47,7 +47,7 @@ type ConsumerInfo struct {
 	// NoAck is informational: the front end settles such a consumer's messages when it has written them.
 	NoAck     bool
 	Exclusive bool
-	Active    bool // in a QueueStatus: it is not waiting behind a single active consumer
+	Active    bool // in a QueueStatus: it is not waiting behind a single active or Sole consumer
 	// Selector restricts the messages that the consumer gets. The others keep their places.
 	Selector string
 	// Pull says that deliveries also need credit from Consumer.Allow.

@@ -39,7 +39,7 @@ func (h *home) chooseActive() {
 func (h *home) activeIsDone() bool {
 	switch m := h.active; {
 	case m == nil:
-		return !h.ownerMayLinger((*member).wasActive)
+		return !h.ownerMayLinger()
 	case m.phase == consuming:
 		return h.outranked && len(m.held) == 0
 	default:

@@ -42,6 +42,7 @@ type home struct {
 	purgeTicket uint64
 	trends      *trends        // nil until somebody asks for statistics
 	lingering   []api.BrokerID // see owners.go
+	ownerFound  bool           // see findOwner
 	recovery
 	roster
 	grouping

@@ -257,8 +257,22 @@ func testSole(t *testing.T, a, b *conn, q mq.Name) {
 	first.expect(1, 1)
 	plain.drain(0)
 	second.drain(0)
+	wantActive := func(want ...bool) {
+		t.Helper()
+		statuses, err := a.b.QueueStatuses(t.Context(), mq.Scope{Queues: []mq.Name{q}})
+		must(t, err)
+		var active []bool
+		for _, c := range statuses[0].Consumers {
+			active = append(active, c.Active)
+		}
+		if !slices.Equal(active, want) {
+			t.Errorf("the consumers are active: %v, want %v", active, want)
+		}
+	}
+	wantActive(true, true, false)
 	b.Close()
 	second.Settle(mq.Ack, second.expect(0, 1, 2)...)
+	wantActive(true, true)
 	must(t, second.Cancel(t.Context()))
 	a.send(q, series(3, 3)...)
 	plain.expect(1, 3)

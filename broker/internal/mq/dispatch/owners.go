@@ -28,15 +28,14 @@ func (h *home) forgetReleased() {
 	h.lingering = slices.DeleteFunc(h.lingering, func(id api.BrokerID) bool { return !h.d.cfg.Directory.Lingers(id) })
 }
 
-// ownerMayLinger reports whether the owner at the previous home may be a client that has not been told. That is not so
-// if wasOwner is true of a consumer here.
-func (h *home) ownerMayLinger(wasOwner func(*member) bool) bool {
-	return len(h.lingering) > 0 && !slices.ContainsFunc(h.consuming(), wasOwner)
-}
+// ownerMayLinger reports whether the owner at the previous home may be a client that has not been told.
+func (h *home) ownerMayLinger() bool { return len(h.lingering) > 0 && !h.ownerFound }
 
-func (m *member) wasActive() bool { return m.info.Active }
-
-// wasSole is true if the member has got messages, or if no consumer can have been older.
-func (m *member) wasSole() bool {
-	return m.info.Sole && (len(m.held) > 0 || m.reattached && m.rank == 1)
+// findOwner notes whether a consumer that attaches again owned the queue at the previous home. No other broker can then
+// have an owner, so the consumer's successors need not wait either.
+func (h *home) findOwner(m *member) {
+	takesTurns := h.queue.Settings.SingleActive || m.info.Sole
+	if m.reattached && (m.info.Exclusive || takesTurns && m.info.Active) {
+		h.ownerFound = true
+	}
 }

@@ -81,7 +81,7 @@ func (h *home) admit() {
 // At a part without consumers, it waits for the brokers that may have the previous owner.
 func (h *home) awaitsPredecessors(m *member) bool {
 	if h.consumers == 0 {
-		return m.info.Exclusive && len(h.lingering) > 0
+		return m.info.Exclusive && h.ownerMayLinger()
 	}
 	return m.info.Exclusive && h.queue.Partition > 0
 }
@@ -100,12 +100,13 @@ func (h *home) enrol(m *member) {
 		m.send(frame{kind: kindEnded, refusal: &mq.Error{Refusal: mq.PreconditionFailed, Text: err.Error()}})
 		return
 	}
+	h.findOwner(m)
 	h.consumers++
 	h.turns++
 	m.phase, m.turn, m.rank = consuming, h.turns, cmp.Or(m.rank, h.lastRank+1)
 	h.exclusive, h.consumed, h.lastRank = exclusive, true, max(h.lastRank, m.rank)
 	if !single {
-		m.info.Active = true
+		m.info.Active = !m.info.Sole || m.reattached && m.info.Active // until chooseSole decides
 	} else if h.active != nil && h.active.phase == consuming {
 		m.info.Active = false
 		h.checkOutranked(m)

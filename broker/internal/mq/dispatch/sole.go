@@ -31,13 +31,26 @@ func (h *home) chooseSole() {
 	h.contenders = slices.DeleteFunc(h.contenders, func(m *member) bool { return m.phase != consuming })
 	var oldest *member
 	reserved := len(h.contenders) > 0
-	if reserved && !h.recovering() && (h.sole != nil || !h.ownerMayLinger((*member).wasSole)) {
+	if reserved && !h.recovering() && (h.sole != nil || !h.ownerMayLinger()) {
 		oldest = slices.MinFunc(h.contenders, func(a, b *member) int { return cmp.Compare(a.rank, b.rank) })
+	}
+	if oldest != nil {
+		h.announceSole(oldest)
 	}
 	if oldest != h.sole || reserved != h.reserved {
 		h.sole, h.reserved, h.soleEnded = oldest, reserved, time.Time{}
 		for _, m := range h.consuming() {
 			h.refresh(m)
+		}
+	}
+}
+
+// announceSole tells the contenders which of them is active, so that a later home recognises it.
+func (h *home) announceSole(sole *member) {
+	for _, m := range h.contenders {
+		if m.info.Active != (m == sole) {
+			m.info.Active = m == sole
+			m.announce()
 		}
 	}
 }
