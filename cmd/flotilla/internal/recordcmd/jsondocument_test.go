@@ -158,15 +158,17 @@ func TestPiecesBeyondTheLookahead(t *testing.T) {
 	}
 }
 
-func TestMistakeFarIntoAPipedArrayEndsTheInput(t *testing.T) {
-	const elements = lookaheadBytesMax/1000 + 10
-	array := "[\n" + strings.Repeat(`"`+strings.Repeat("x", 1000)+"\",\n", elements) + "NaN,\n{\n}\n]\n"
-	o := autoOptions()
-	o.MaxLine = 2000
-	got := piecesOf(array, o)
-	want := fmt.Sprintf(`x" line %d: invalid JSON`, elements+2)
-	if !strings.Contains(got, want) || strings.Contains(got, "! ") {
-		t.Errorf("the input ends with %q", got[len(got)-120:])
+func TestMistakeFarIntoAnArrayEndsTheInput(t *testing.T) {
+	for _, elements := range []int{exportBytesMin/1000 + 10, lookaheadBytesMax/1000 + 10} {
+		array := "[\n" + strings.Repeat(`"`+strings.Repeat("x", 1000)+"\",\n", elements) + "NaN,\n{\n}\n]\n"
+		for _, o := range []ProduceOptions{autoOptions(), fileOptions("", array)} {
+			o.MaxLine = 2000
+			got := piecesOf(array, o)
+			want := fmt.Sprintf(`x" line %d: invalid JSON`, elements+2)
+			if !strings.Contains(got, want) || strings.Contains(got, "! ") {
+				t.Errorf("the input ends with %q", got[len(got)-120:])
+			}
+		}
 	}
 }
 

@@ -8,6 +8,9 @@ import (
 	"io"
 )
 
+// exportBytesMin is how much of an array shows that no log has printed it.
+const exportBytesMin = 1 << 20
+
 // jsonReader divides input that consists of JSON into pieces. It skips blank lines, and leaves a line of whole values
 // as it is. After errNotJSON, the lookahead holds the lines that no piece has covered.
 type jsonReader struct {
@@ -22,6 +25,8 @@ type jsonReader struct {
 	hadValue    bool // a value of a document has been read
 	hadEnd      bool // a document has been read to its end
 }
+
+func (j *jsonReader) isInExport() bool { return j.valueBytes > exportBytesMin }
 
 // next returns a piece that the caller may keep, with the errors of a lineReader.
 func (j *jsonReader) next() (piece, error) {

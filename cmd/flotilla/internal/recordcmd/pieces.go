@@ -25,9 +25,6 @@ const (
 // lookaheadTimeMax is how long a stream is held back, once, to find out whether it is JSON.
 const lookaheadTimeMax = time.Second
 
-// exportBytesMin is how much of an array shows that no log has printed it.
-const exportBytesMin = 1 << 20
-
 // checkedLinesMax is how many lines in braces are parsed before the rest are taken for whole values, which spares
 // NDJSON the cost.
 const checkedLinesMax = 1000
@@ -79,7 +76,7 @@ func (o *ProduceOptions) openPieces(in io.Reader, warnings io.Writer) (*pieceRea
 	}
 	r.json = o.newJSONReader(&r.lines)
 	if o.regular != nil {
-		if err := r.checkFile(); err != io.EOF {
+		if _, err := r.checkFile(); err != io.EOF {
 			return r, err
 		}
 	}
@@ -125,8 +122,7 @@ func (r *pieceReader) isWhole(line []byte) bool {
 func (r *pieceReader) readJSON() (piece, error) {
 	p, err := r.json.next()
 	isCutOff := r.json.hadValue && errors.Is(err, errCutOff)
-	isExport := r.json.valueBytes > exportBytesMin
-	if !errors.Is(err, errNotJSON) || isCutOff || isExport || r.options.inputFormat == inputJSON {
+	if !errors.Is(err, errNotJSON) || isCutOff || r.json.isInExport() || r.options.inputFormat == inputJSON {
 		return p, err
 	}
 	r.json = nil
@@ -143,10 +139,13 @@ func (r *pieceReader) decide() error {
 	first, probe, err := r.lookAhead()
 	spansLines := probe.hadDocument
 	isUnfinished := errors.Is(err, errLookaheadLimit) || errors.Is(err, errLineTooLong)
+	isExport := probe.isInExport()
 	if spansLines && isUnfinished && r.options.regular != nil {
-		err, isUnfinished = r.checkFile(), false
+		isExport, err = r.checkFile()
+		isUnfinished = false
 	}
 	claimsJSON := r.isJSONFile && atStart
+	isDamaged := probe.hadValue && errors.Is(err, errCutOff) || isExport
 	switch {
 	case r.isLog && (isUnfinished || errors.Is(err, errValueTooLong)):
 	case spansLines && (isUnfinished || err == io.EOF):
@@ -155,7 +154,7 @@ func (r *pieceReader) decide() error {
 		return err
 	case probe.passesText && probe.hadEnd: // as lines, the whole documents before the mistake would be rejected too
 		r.json = r.options.newJSONReader(&r.lines)
-	case !r.isLog && probe.hadValue && errors.Is(err, errCutOff) && !claimsJSON: // it fails after its whole values
+	case !r.isLog && isDamaged && !claimsJSON: // it fails after its whole values
 		r.json = r.options.newJSONReader(&r.lines)
 	case !errors.Is(err, errNotJSON):
 	case claimsJSON && onlyBrackets.Match(first):
@@ -202,13 +201,15 @@ func (r *pieceReader) lookAhead() (first []byte, probe *jsonReader, _ error) {
 }
 
 // checkFile reads a regular file once more, and returns io.EOF if all of it is JSON.
-func (r *pieceReader) checkFile() error {
+func (r *pieceReader) checkFile() (endsInExport bool, _ error) {
 	o := r.options
 	lines, err := newLineReader(o.regular, int(o.MaxLine), o.encoding)
 	if err != nil {
-		return err
+		return false, err
 	}
-	return o.newJSONReader(&lookahead{lines: lines}).check()
+	reader := o.newJSONReader(&lookahead{lines: lines})
+	err = reader.check()
+	return reader.isInExport(), err
 }
 
 // newJSONReader lets text pass if the options reject each line that is no JSON. Reading all input as lines would then

@@ -74,7 +74,7 @@ const produceLong = `Produce one record per line of standard input or a file. gz
 
 If the whole input is JSON, an indented object is one record, and an indented array gives one per element.
 A pipe is checked for one second or 4MiB. If it stops being JSON later, the rest is read as lines, with
-a warning. A mistake after the first 1MiB of an array then ends the command instead.
+a warning. A mistake after the first 1MiB of an array always ends the command.
 --input-format lines never looks for JSON; json requires it, and also splits arrays on one line.
 
 Records have no key without --key, --key-json, --key-separator or --key-regex. The value is the
