@@ -44,3 +44,23 @@ func TestReturningOwnerEndsTheWait(t *testing.T) {
 		}
 	}
 }
+
+func TestNewSoleConsumerThatWaitsStopsNobody(t *testing.T) {
+	for _, stoodBy := range []bool{false, true} {
+		h := &home{term: election.FirstTerm + 1, d: &Dispatcher{cfg: Config{Directory: allLinger{}}}}
+		h.skipClaims(2)
+		plain, sole := &member{}, &member{reattached: stoodBy}
+		sole.phase, sole.info.Sole = consuming, true
+		h.contenders = []*member{sole}
+		h.chooseSole()
+		if !h.excludes(sole) || h.excludes(plain) != stoodBy {
+			t.Errorf("with reattached=%t, the sole consumer waits: %t, and the other one: %t",
+				stoodBy, h.excludes(sole), h.excludes(plain))
+		}
+		h.lingering, sole.info.Active = nil, true // it needs no announcement
+		h.chooseSole()
+		if h.excludes(sole) || !h.excludes(plain) {
+			t.Errorf("with reattached=%t, the sole consumer does not take over after the wait", stoodBy)
+		}
+	}
+}

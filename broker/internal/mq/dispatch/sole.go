@@ -12,9 +12,13 @@ type soles struct {
 	sole       *member   // the only one that gets messages; it may have ended
 	soleEnded  time.Time // or zero
 	reserved   bool      // there are contenders, or sole is not nil
+	// shared says that new contenders wait for an owner that may not exist, and that the other consumers continue.
+	shared bool
 }
 
-func (s *soles) excludes(m *member) bool { return s.reserved && m != s.sole }
+func (s *soles) excludes(m *member) bool {
+	return s.reserved && m != s.sole && (m.info.Sole || !s.shared)
+}
 
 // chooseSole selects the oldest contender. As with a single active consumer, the next one waits until its predecessor
 // has settled its messages.
@@ -37,8 +41,10 @@ func (h *home) chooseSole() {
 	if oldest != nil {
 		h.announceSole(oldest)
 	}
-	if oldest != h.sole || reserved != h.reserved {
-		h.sole, h.reserved, h.soleEnded = oldest, reserved, time.Time{}
+	stoodBy := func(m *member) bool { return m.reattached } // so the previous home had an owner
+	shared := oldest == nil && !h.recovering() && !slices.ContainsFunc(h.contenders, stoodBy)
+	if oldest != h.sole || reserved != h.reserved || shared != h.shared {
+		h.sole, h.reserved, h.shared, h.soleEnded = oldest, reserved, shared, time.Time{}
 		for _, m := range h.consuming() {
 			h.refresh(m)
 		}
