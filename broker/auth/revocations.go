@@ -42,7 +42,8 @@ func (r *revocations) of(key formerKey, storedKey []byte) *revocation {
 func (r *revocations) revoke(key formerKey, storedKey []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if known := r.current[key]; known != nil && bytes.Equal(known.storedKey, storedKey) {
+	known := r.current[key]
+	if known != nil && bytes.Equal(known.storedKey, storedKey) {
 		known.done.Store(true)
 		delete(r.current, key)
 	}

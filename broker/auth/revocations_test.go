@@ -24,7 +24,8 @@ func TestSessionStaysOverWhenItsPasswordReturns(t *testing.T) {
 	if !first.Over() {
 		t.Error("the session from before the changes is valid again")
 	}
-	if next := logIn("correct"); next.Over() {
+	next := logIn("correct")
+	if next.Over() {
 		t.Error("a new session is over")
 	}
 }

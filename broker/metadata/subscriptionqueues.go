@@ -47,7 +47,8 @@ func queueOnTopic(t *Topic, name string, set map[string]string) (SubscriptionQue
 		return SubscriptionQueue{}, false
 	}
 	nonce := set[api.SubscriptionQueue]
-	if id, err := hex.DecodeString(nonce); err != nil || len(id) != 16 {
+	id, err := hex.DecodeString(nonce)
+	if err != nil || len(id) != 16 {
 		return SubscriptionQueue{}, false
 	}
 	return SubscriptionQueue{Name: name, Topic: t, nonce: nonce}, true
@@ -62,7 +63,8 @@ func (s *State) SubscriptionQueues(t *Topic) iter.Seq[SubscriptionQueue] {
 		}
 		current := s.Topic(s.SubscribedTopic(t.SubscribedAs())) // t may be from an earlier State
 		for name := range subs.queues.All() {
-			if q, ok := queueOnTopic(current, name, subs.settings.At(name)); ok && !yield(q) {
+			q, ok := queueOnTopic(current, name, subs.settings.At(name))
+			if ok && !yield(q) {
 				return
 			}
 		}

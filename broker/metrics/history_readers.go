@@ -80,8 +80,8 @@ func (h *history) forgetReaders() {
 	}
 }
 
-// putCommits records how fast a group's offsets advance. A reset to an earlier offset and the gap that a recovery leaves
-// are no progress. When a partition gets its first offset, the group has advanced by an unknown number of records.
+// putCommits records how fast a group's offsets advance. A reset to an earlier offset and the gap that a recovery
+// leaves are no progress. When a partition gets its first offset, the group has advanced by an unknown amount.
 func (h *history) putCommits(key seriesKey, before, now Lag, seconds float64) {
 	if !now.Measured.IsZero() && !before.Measured.IsZero() {
 		seconds = now.Measured.Sub(before.Measured).Seconds()

@@ -70,7 +70,8 @@ func TestCommitRateCountsOnlyProgress(t *testing.T) {
 		now = now.Add(api.HistoryStep)
 		s.Remember(now, Disk{}, []Lag{l})
 	}
-	if got := s.GroupHistory("billing", "orders", 10).AcksPerSecond; !slices.Equal(got, []int64{0, 10, unknown, 0, 0, 20}) {
+	got := s.GroupHistory("billing", "orders", 10).AcksPerSecond
+	if !slices.Equal(got, []int64{0, 10, unknown, 0, 0, 20}) {
 		t.Errorf("the rates are %v", got)
 	}
 	if got := s.History(api.HistoryRequest{Type: api.ResourceGroup, Points: 1}); len(got) != 2 {

@@ -45,12 +45,14 @@ func TestAllAtOnce(t *testing.T) {
 	began := time.Now()
 	unsent := make(chan int, 1)
 	go func() { unsent <- peakUnsent(stalling, crowds) }()
-	if err := concurrently(crowds, len(crowds), func(s *crowd) error {
-		if err := s.stall(stalling, 2); err != nil {
+	err := concurrently(crowds, len(crowds), func(s *crowd) error {
+		err := s.stall(stalling, 2)
+		if err != nil {
 			return fmt.Errorf("%s: %w", s, err)
 		}
 		return nil
-	}); err != nil {
+	})
+	if err != nil {
 		t.Error(err)
 	}
 	t.Logf("%d clients have stalled in %d ways after %v", len(crowds)**eachFlag, len(crowds), time.Since(began))

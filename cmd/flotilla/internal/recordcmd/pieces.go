@@ -76,7 +76,8 @@ func (o *ProduceOptions) openPieces(in io.Reader, warnings io.Writer) (*pieceRea
 	}
 	r.json = o.newJSONReader(&r.lines)
 	if o.regular != nil {
-		if _, err := r.checkFile(); err != io.EOF {
+		_, err = r.checkFile()
+		if err != io.EOF {
 			return r, err
 		}
 	}
