@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"io"
 	"sync/atomic"
 	"testing"
 )
@@ -34,4 +35,51 @@ func TestLastCheckpointKeepsDigestsOut(t *testing.T) {
 	if made, unguarded := machine.made.Load(), machine.unguarded.Load(); made == 0 || unguarded > 0 {
 		t.Errorf("%d of %d checkpoints were made without the state's lock", unguarded, made)
 	}
+}
+
+// Raft installs a snapshot in the log and then restores the state from it. If it is shut down in between, the state is
+// older than the beginning of the log.
+func TestCloseBetweenInstallAndRestore(t *testing.T) {
+	c := newCluster(t, 3, func(cfg *Config) {
+		cfg.Settings.SegmentBytes = 8 << 10
+		cfg.Settings.RetentionBytes = 20 << 10
+	})
+	c.fill(5, 500)
+	c.waitReplicated()
+	leader, behind := c.leader(), c.followers()[0]
+	c.isolate(behind)
+	c.fill(200, 500)
+	c.eventually("old segments are removed", func() bool {
+		leader.rep.upkeep.wakeUp()
+		start, _ := leader.rep.Bounds()
+		first, _ := leader.rep.log.FirstIndex()
+		return start > 150 && first > 100
+	})
+	leader.rep.keeper.work.close() // so that the snapshot stays between List and Open
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	snapshots, err := leader.rep.log.Snapshots().List()
+	must(err)
+	meta, source, err := leader.rep.log.Snapshots().Open(snapshots[0].ID)
+	must(err)
+	sink, err := behind.rep.log.Snapshots().Create(meta.Version, meta.Index, meta.Term, meta.Configuration,
+		meta.ConfigurationIndex, nil)
+	must(err)
+	_, err = io.Copy(sink, source)
+	must(err)
+	must(sink.Close())
+
+	behind.stop()
+	behind.start()
+	applied := behind.rep.Status().AppliedIndex
+	if applied != meta.Index {
+		t.Errorf("after the restart %d is applied; the snapshot is at %d", applied, meta.Index)
+	}
+	c.heal()
+	c.fill(5, 500)
+	c.ensureSame()
 }

@@ -446,6 +446,9 @@ func (r *Replica) lastCheckpoint() error {
 	if r.state.applied <= r.keeper.durableIndex() {
 		return nil
 	}
+	if r.log.InCheckpoint(uint64(r.state.applied)) { // raft stopped between installing a snapshot and restoring it
+		return nil
+	}
 	cp, err := r.checkpointOfApplied()
 	if err != nil {
 		return err
