@@ -58,8 +58,9 @@ func (t *transfer) mayBeWorking() bool {
 
 // succeeded is for a transfer that has ended. Its connection may have been closed because of another transfer.
 func (t *transfer) succeeded() bool {
-	c, ours := t.conn.(*Conn)
-	return !t.evicted && !(ours && c.closed.Load())
+	nc, _ := t.conn.(net.Conn)
+	c := ownConn(nc)
+	return !t.evicted && (c == nil || !c.closing.Load())
 }
 
 // evictionRun counts the recent evictions from one share.
