@@ -1,6 +1,11 @@
 package mqmodule
 
-import "github.com/flotilla-log/flotilla/broker/internal/mq"
+import (
+	"slices"
+
+	"github.com/flotilla-log/flotilla/broker/internal/module"
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+)
 
 // deadLetterRoute is an exchange that gets dead letters. Unless keyed is set, they keep their own routing keys.
 type deadLetterRoute struct {
@@ -11,8 +16,8 @@ type deadLetterRoute struct {
 
 // deadLetterTopics returns the topics of the queues that dead-letter exchanges lead to. It leaves out retry loops, in
 // which two queues pass their dead letters to each other, and the message TTL of one starts the next attempt. Without a
-// TTL, the dead letters stay until somebody rejects them.
-func deadLetterTopics(d *mq.Definitions) map[string]bool {
+// TTL, the dead letters stay until somebody rejects them. It also returns the loops that have a queue without a TTL.
+func deadLetterTopics(d *mq.Definitions) (map[string]bool, []module.RetryLoop) {
 	routes, exchanges := deadLetterRoutes(d.Queues), exchangesOf(d)
 	targets := map[deadLetterRoute]map[string]bool{}
 	for _, r := range routes {
@@ -24,28 +29,38 @@ func deadLetterTopics(d *mq.Definitions) map[string]bool {
 	for i := range d.Queues {
 		hasTTL[d.Queues[i].Name.Topic()] = d.Queues[i].Settings.MessageTTL != mq.Unlimited
 	}
-	follows := map[[2]deadLetterRoute]bool{} // the first route leads to a queue that has the second
-	expires := map[[2]deadLetterRoute]bool{} // such a queue has a TTL
+	between := map[[2]deadLetterRoute]module.RetryLoop{} // the queues behind the first route that have the second
 	for r, reached := range targets {
 		for topic := range reached {
 			topics[topic] = true
-			if next, ok := routes[topic]; ok && next != r {
-				pair := [2]deadLetterRoute{r, next}
-				follows[pair] = true
-				expires[pair] = expires[pair] || hasTTL[topic]
-			}
-		}
-	}
-	for r, reached := range targets {
-		for topic := range reached {
 			next, ok := routes[topic]
-			back := [2]deadLetterRoute{next, r}
-			if ok && follows[back] && (hasTTL[topic] || expires[back]) {
-				delete(topics, topic)
+			if !ok || next == r {
+				continue
 			}
+			pair := [2]deadLetterRoute{r, next}
+			queues := between[pair]
+			if hasTTL[topic] {
+				queues.WithTTL = append(queues.WithTTL, topic)
+			} else {
+				queues.WithoutTTL = append(queues.WithoutTTL, topic)
+			}
+			between[pair] = queues
 		}
 	}
-	return topics
+	var loops []module.RetryLoop
+	for pair, queues := range between {
+		back, closed := between[[2]deadLetterRoute{pair[1], pair[0]}]
+		if !closed || len(queues.WithTTL) == 0 {
+			continue
+		}
+		for _, topic := range slices.Concat(queues.WithTTL, back.WithoutTTL) {
+			delete(topics, topic)
+		}
+		if len(back.WithoutTTL) > 0 {
+			loops = append(loops, module.RetryLoop{WithTTL: queues.WithTTL, WithoutTTL: back.WithoutTTL})
+		}
+	}
+	return topics, loops
 }
 
 // deadLetterRoutes returns the routes by the topics of their queues.

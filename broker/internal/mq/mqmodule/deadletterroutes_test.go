@@ -39,7 +39,9 @@ func TestRetryLoopsAreNoDeadLetterQueues(t *testing.T) {
 			d.Queues = append(d.Queues, q)
 			d.Bindings = append(d.Bindings, mq.Binding{VHost: "/", Source: queue, Destination: queue})
 		}
-		if got := slices.Sorted(maps.Keys(deadLetterTopics(&d))); !slices.Equal(got, c.want) {
+		topics, _ := deadLetterTopics(&d)
+		got := slices.Sorted(maps.Keys(topics))
+		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}

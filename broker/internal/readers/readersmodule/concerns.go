@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
+	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/internal/readers"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -90,19 +91,28 @@ func pausedReaders(s *metadata.State) (refs []ref) {
 func (m *Service) idleDeadLetters(ctx context.Context, s *metadata.State) (entries []readers.Entry) {
 	routing, cancel := context.WithTimeout(ctx, concernsWait)
 	defer cancel()
-	routed, _ := m.host.Modules.DeadLetterRouter.DeadLetterTopics(routing)
+	routed, loops, _ := m.host.Modules.DeadLetterRouter.DeadLetterTopics(routing)
+	looped := map[string]bool{}
+	for _, loop := range loops {
+		for _, topic := range slices.Concat(loop.WithTTL, loop.WithoutTTL) {
+			looped[topic] = true
+		}
+	}
 	var topics []*metadata.Topic
 	var refs []ref
 	for name, t := range s.AllTopics() {
-		if !t.Internal && (routed[name] || s.MayGetDeadLetters(name)) && hasWorkers(s, t) {
+		if !t.Internal && (routed[name] || looped[name] || s.MayGetDeadLetters(name)) && hasWorkers(s, t) {
 			topics = append(topics, t)
 			refs = append(refs, ref{Topic: name})
 		}
 	}
 	ctx, cancel = context.WithTimeout(ctx, concernsWait)
 	defer cancel()
-	for r, found := range m.survey.measure(ctx, topics, refs, question{LocalOnly: true}).measures {
-		if found.unattended() {
+	measures := m.survey.measure(ctx, topics, refs, question{LocalOnly: true}).measures
+	inLoops := deadLetterQueuesOf(loops, measures)
+	for r, found := range measures {
+		isDeadLetterQueue := routed[r.Topic] || inLoops[r.Topic] || s.MayGetDeadLetters(r.Topic)
+		if isDeadLetterQueue && found.unattended() {
 			entries = append(entries,
 				readers.Entry{Topic: r.Topic, Kind: readers.Queue, Name: r.Topic, Backlog: found.Backlog})
 		}
@@ -111,6 +121,24 @@ func (m *Service) idleDeadLetters(ctx context.Context, s *metadata.State) (entri
 		return cmp.Or(cmp.Compare(b.Backlog, a.Backlog), cmp.Compare(a.Topic, b.Topic))
 	})
 	return entries
+}
+
+// deadLetterQueuesOf returns the queues without a TTL of those loops in which workers read a queue with a TTL.
+func deadLetterQueuesOf(loops []module.RetryLoop, measures map[ref]*measure) map[string]bool {
+	hasDelivered := func(topic string) bool {
+		found := measures[ref{Topic: topic}]
+		return found != nil && found.Rates.Deliveries().Total > 0
+	}
+	queues := map[string]bool{}
+	for _, loop := range loops {
+		if !slices.ContainsFunc(loop.WithTTL, hasDelivered) {
+			continue
+		}
+		for _, topic := range loop.WithoutTTL {
+			queues[topic] = true
+		}
+	}
+	return queues
 }
 
 // unattended is false for a queue whose workers have just finished their messages, or come for them every minute. Such

@@ -189,7 +189,8 @@ func (g *gauges) measure(ctx context.Context, attended bool) *surveyed {
 func (g *gauges) findDeadLetterRoutes(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, g.survey.route.CallTimeout)
 	defer cancel()
-	if routed, err := g.router.DeadLetterTopics(ctx); err == nil {
+	routed, _, err := g.router.DeadLetterTopics(ctx)
+	if err == nil {
 		g.routed = routed
 	}
 }
