@@ -92,6 +92,13 @@
   flotilla: The field counts as having no default.
   reason: Pulsar validates defaults only when it compares versions.
 
+- id: invalid-consumer-schema
+  page: pulsar.md
+  subject: A consumer whose definition is JSON but no valid Avro, on a topic that has a schema
+  real: It is refused with `UnknownError`.
+  flotilla: It is refused with `IncompatibleSchema`, as such a producer is.
+  reason: Pulsar reports this mistake of the client as a fault of the server.
+
 - id: alias-errors
   page: pulsar.md
   subject: A new definition with aliases, if a record has `$` in its name or an earlier default has a renamed field

@@ -33,6 +33,10 @@ func explain(d harness.Difference) string {
 	if repeatsIndexes(d) {
 		return "reset-index-acks"
 	}
+	if d.Step().Verb == "admits" && d.Step().Arg(0) == "consumer" &&
+		slices.Equal(d.Want, []string{"error UnknownError"}) && slices.Equal(d.Got, []string{"error IncompatibleSchema"}) {
+		return "invalid-consumer-schema"
+	}
 	return ""
 }
 
