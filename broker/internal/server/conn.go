@@ -121,7 +121,6 @@ type Conn struct {
 	session       func() (api.Session, error)
 	pending       *preauth.Entry
 	known, closed atomic.Bool
-	closing       atomic.Bool // is set before the socket is closed, so that a reader which then fails sees it
 	readsStopped  atomic.Bool
 	newOn         atomic.Pointer[Server] // see ResetWhileNew
 	tenants       tenantSlots
@@ -188,7 +187,6 @@ func (c *Conn) authenticated() bool {
 
 // Close implements net.Conn.
 func (c *Conn) Close() error {
-	c.closing.Store(true)
 	c.pending.Leave()
 	c.discardUnsent()
 	c.resetIfTurnedAway()

@@ -58,9 +58,8 @@ func (t *transfer) mayBeWorking() bool {
 
 // succeeded is for a transfer that has ended. Its connection may have been closed because of another transfer.
 func (t *transfer) succeeded() bool {
-	nc, _ := t.conn.(net.Conn)
-	c := ownConn(nc)
-	return !t.evicted && (c == nil || !c.closing.Load())
+	c, ours := t.conn.(*Conn)
+	return !t.evicted && !(ours && c.closed.Load())
 }
 
 // evictionRun counts the recent evictions from one share.

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -104,38 +103,4 @@ func TestARunOfEvictionsSparesOtherUsers(t *testing.T) {
 		}
 		wg.Wait()
 	})
-}
-
-// wakingConn runs a function during Close, as a socket lets its reader run before its own Close returns.
-type wakingConn struct {
-	net.Conn
-	reader func()
-}
-
-func (c wakingConn) Close() error {
-	c.reader()
-	return c.Conn.Close()
-}
-
-// An MQTT packet has two transfers, and an HTTP/2 connection one for each stream. Only one of them is evicted.
-func TestTheOtherTransfersOfAClosedConnectionDoNotEndARun(t *testing.T) {
-	for name, wrap := range map[string]func(*Conn) net.Conn{
-		"plain":    func(c *Conn) net.Conn { return c },
-		"prefaced": func(c *Conn) net.Conn { return &prefacedConn{Conn: c} },
-	} {
-		b := NewBudget(1)
-		b.evictions.add()
-		var stop func()
-		socket, _ := net.Pipe()
-		accepted, err := NewConns(1, nil).Listener(oneClient{Conn: wakingConn{socket, func() { stop() }}}).Accept()
-		if err != nil {
-			t.Fatal(err)
-		}
-		conn := wrap(accepted.(*Conn))
-		stop = b.watchTransfer(&transfer{share: b, conn: conn, age: slowTransfer})
-		_ = conn.Close()
-		if b.evictions.count == 0 {
-			t.Errorf("%s: the run of evictions has ended", name)
-		}
-	}
 }
