@@ -438,8 +438,9 @@ func (l *Log) replaceSegments(old []*segment, seg *segment, file vfs.File) error
 
 // notReplaced brings the old segment back into memory, as its file is still there. From a condensed segment there is no
 // way back: a reader may have got batches without a marker, and would then be told of the transaction that it aborts.
+// Nor is there one if the file may already be the new one, which would look like damage to the old segment.
 func (l *Log) notReplaced(old, seg *segment, cause error) error {
-	if seg.header.condensed() {
+	if seg.header.condensed() || errors.Is(cause, vfs.ErrUncertain) {
 		return l.poison(cause)
 	}
 	return errors.Join(cause, l.swapSegments([]*segment{seg}, old), removeIfThere(l.fs, seg.path+tmpExt))

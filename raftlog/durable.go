@@ -9,13 +9,9 @@ import (
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
 )
 
-// errUncertain marks a failure after which nobody knows whether a file would be there after a crash: the fsync of a
-// directory failed.
-var errUncertain = errors.New("not known to be durable")
-
 // writeFile makes a file durable in one step: under a temporary name it is written and synced, then renamed, then the
 // directory is synced. A crash leaves the old state or the new one, and possibly a temporary file, which Open removes.
-// An error that wraps errUncertain leaves either of the two; after any other one nothing has changed.
+// An error that wraps vfs.ErrUncertain leaves either of the two; after any other one nothing has changed.
 func writeFile(fs vfs.FS, path string, data []byte) error {
 	tmp := path + tmpExt
 	if err := writeTemp(fs, tmp, data); err != nil {
@@ -31,7 +27,7 @@ func writeFile(fs vfs.FS, path string, data []byte) error {
 
 func syncDir(fs vfs.FS, dir string) error {
 	if err := fs.SyncDir(dir); err != nil {
-		return fmt.Errorf("%w: sync directory %s: %w", errUncertain, dir, err)
+		return fmt.Errorf("%w: sync directory %s: %w", vfs.ErrUncertain, dir, err)
 	}
 	return nil
 }
@@ -92,7 +88,7 @@ func readHead(fs vfs.FS, path string, n int64) ([]byte, error) {
 // writeDurable is writeFile that poisons the log when the outcome is uncertain.
 func (l *Log) writeDurable(name string, data []byte) error {
 	err := writeFile(l.fs, l.path(name), data)
-	if errors.Is(err, errUncertain) {
+	if errors.Is(err, vfs.ErrUncertain) {
 		return l.poison(err)
 	}
 	return err

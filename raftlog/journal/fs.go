@@ -388,7 +388,14 @@ func (j *FS) belowLocked(name string) []*dir {
 
 // Rename implements vfs.FS.
 func (j *FS) Rename(oldName, newName string) error {
-	oldName, newName = filepath.Clean(oldName), filepath.Clean(newName)
+	err := j.rename(filepath.Clean(oldName), filepath.Clean(newName))
+	if errors.Is(err, ErrFailed) { // the file may already have its new name, or get it from the replay
+		return fmt.Errorf("%w: %w", vfs.ErrUncertain, err)
+	}
+	return err
+}
+
+func (j *FS) rename(oldName, newName string) error {
 	j.mu.Lock()
 	d, from, to := j.dirLocked(filepath.Dir(oldName)), filepath.Base(oldName), filepath.Base(newName)
 	n := d.files[from]

@@ -19,6 +19,8 @@ var (
 	ErrLocked = errors.New("locked by another process")
 	// ErrUnwritten: the operation needs an earlier write, perhaps to another file, that is buffered and keeps failing.
 	ErrUnwritten = errors.New("a buffered write has failed")
+	// ErrUncertain: the operation has failed, but may have taken effect, now or after a crash.
+	ErrUncertain = errors.New("not known to be durable")
 	// ErrCrashed comes from every file and lock of a Mem that were opened before its Crash.
 	ErrCrashed = errors.New("file system crashed")
 )
@@ -36,7 +38,8 @@ type FS interface {
 	Remove(name string) error
 	// RemoveAll removes a whole tree. It is no error if there is none.
 	RemoveAll(name string) error
-	// Rename replaces newName by oldName in one step; both are in the same directory.
+	// Rename replaces newName by oldName in one step; both are in the same directory. After an error nothing has
+	// changed, unless it wraps ErrUncertain.
 	Rename(oldName, newName string) error
 	// MkdirAll makes a directory and its parents.
 	MkdirAll(name string) error
