@@ -122,6 +122,10 @@ func TestClientLeavesSickBroker(t *testing.T) {
 				f, c := connectWithDefaults(t, 3)
 				do := use(t, f, c)
 				repeatPromptly(t, do)
+				// The broker's last answer must not coincide with a tick of the pool's watcher. The next tick would fall
+				// on the instant between a consumer's leaving its stream and its commit, and see an idle connection.
+				time.Sleep(time.Millisecond)
+				repeatPromptly(t, do)
 				strike(f)
 				repeatPromptly(t, do)
 			})
