@@ -136,6 +136,11 @@ func FuzzSegment(f *testing.F) {
 			}
 			return
 		}
+		last, err := l.LastIndex()
+		if err == nil && last > 10_000 { // a gap's frame can stand for billions of entries, too many to read one by one
+			l.Close()
+			return
+		}
 		all, err := contents(l)
 		if err != nil {
 			t.Fatal(err)

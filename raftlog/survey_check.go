@@ -118,7 +118,7 @@ func (s *segment) extend(file io.ReaderAt, size int64, reserve func(int64) func(
 			}
 			s.scannedTo = f.header.index
 			s.gen = f.header.generation
-			s.synced = max(s.synced, int64(f.header.durableEnd))
+			s.synced = max(s.synced, min(int64(f.header.durableEnd), s.end))
 		case errors.Is(err, io.EOF):
 			return &badFrame{sc.pos, "the file ends here"}, nil
 		case errors.As(err, &bad):
