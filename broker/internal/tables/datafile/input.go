@@ -260,6 +260,9 @@ func (in *input) readChunk(group int, leaf *parquet.Column) ([]byte, error) {
 			return nil, err
 		}
 		for _, v := range r.unread {
+			if v.RepetitionLevel() > leaf.MaxRepetitionLevel() || v.DefinitionLevel() > leaf.MaxDefinitionLevel() {
+				return nil, errors.New("a value has a higher level than its column allows")
+			}
 			cells = appendValue(cells, v, isDecimal)
 			if int64(len(cells)) > size {
 				return nil, fmt.Errorf("the values take more than the %d bytes that the footer implies", size)
