@@ -1,6 +1,7 @@
 package avro
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/flotilla-log/flotilla/proto/schema/internal/format"
@@ -8,7 +9,7 @@ import (
 
 // Check applies the rules in the section "Schema Resolution" of the Avro specification.
 func Check(c *format.Checker, reader, writer *Schema) {
-	checker{c}.compare(reader.Name(), reader.root, writer.root)
+	checker{c}.compare(cmp.Or(reader.Name(), reader.root.kind), reader.root, writer.root)
 }
 
 type checker struct{ *format.Checker }
