@@ -136,7 +136,8 @@ func findEffectsInConditions(t *testing.T) map[string][]string {
 }
 
 func isIgnoredFolder(name string) bool {
-	return strings.HasPrefix(name, ".") || slices.Contains([]string{"testdata", "vendor", "node_modules"}, name)
+	ignored := []string{"testdata", "vendor", "node_modules", "flotilla-dev"} // the last changes while 'flotilla dev' runs
+	return strings.HasPrefix(name, ".") || slices.Contains(ignored, name)
 }
 
 func countsOf(found map[string][]string) map[string]int {

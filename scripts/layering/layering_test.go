@@ -250,7 +250,7 @@ func covers(pattern, pkg string) bool {
 func listPackages(t *testing.T) []goPackage {
 	t.Helper()
 	dependOnSources(t)
-	cmd := exec.Command("go", "list", "-e", "-json=ImportPath,Imports", module+"/...")
+	cmd := exec.Command("go", "list", "-e", "-json=ImportPath,Imports", "./...")
 	cmd.Dir = "../.."
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr

@@ -35,7 +35,8 @@ func walk(t *testing.T, suffix string, f func(path, text string)) {
 		if err != nil {
 			return err
 		}
-		if d.IsDir() && (path == filepath.Join(root, "bin") || path != root && strings.HasPrefix(d.Name(), ".")) {
+		isOutput := path == filepath.Join(root, "bin") || d.Name() == "flotilla-dev" // these change during the walk
+		if d.IsDir() && (isOutput || path != root && strings.HasPrefix(d.Name(), ".")) {
 			return fs.SkipDir
 		}
 		if d.IsDir() || !strings.HasSuffix(path, suffix) {
