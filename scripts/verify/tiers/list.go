@@ -84,6 +84,14 @@ func (r rule) hasTests(tier string) bool {
 	return tier == all || len(r.tests) > 0 || tier == cmp.Or(r.tier, quick)
 }
 
+// isQuick reports whether a top-level test is in the quick tier.
+func (r rule) isQuick(test string) bool {
+	if len(r.tests) == 0 {
+		return r.tier != long
+	}
+	return slices.Contains(r.tests, test) == (r.tier == quick)
+}
+
 // flags returns the flags that restrict the package's test binary to a tier. One tier runs the same pattern that the
 // other skips, so each test runs exactly once.
 func (r rule) flags(tier string) []string {

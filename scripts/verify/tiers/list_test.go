@@ -48,7 +48,8 @@ func findTests(t *testing.T) map[string][]string {
 
 func isIgnored(dir string) bool {
 	name := path.Base(dir)
-	return dir == "bin" || name[0] == '.' || slices.Contains([]string{"testdata", "vendor", "node_modules"}, name)
+	ignored := []string{"testdata", "vendor", "node_modules", "flotilla-dev"}
+	return dir == "bin" || name[0] == '.' || slices.Contains(ignored, name)
 }
 
 func TestEveryTestHasATierOrATarget(t *testing.T) {

@@ -1,22 +1,25 @@
 // Tiers runs one tier of the tests, as tiers.txt defines it, and reports the progress, the failures and the totals.
 //
-//	tiers quick|long|all PACKAGE... [-FLAG of go test...]
+//	tiers [-FLAG...] quick|long|all PACKAGE... [-FLAG of go test...]
 //
 // One go command builds and runs all packages of the tier. Its flags are the same for every package, so it starts each
-// test binary through this program (see execTest), which adds that package's -test.run or -test.skip.
+// test binary through this program (see execTest), which adds that package's -test.run or -test.skip, ends a quick test
+// that hangs, and with -rounds repeats the binary.
 package main
 
 import (
 	"cmp"
 	"crypto/sha256"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
-	"syscall"
+	"time"
 )
 
 const (
@@ -39,21 +42,44 @@ func main() {
 	os.Exit(1)
 }
 
+type options struct {
+	args   []string // the flags as they were given
+	hang   time.Duration
+	repeat repetition
+}
+
+// parseOptions also returns the arguments that follow the flags.
+func parseOptions(args []string) (o options, rest []string, err error) {
+	flags := flag.NewFlagSet("tiers", flag.ContinueOnError)
+	flags.DurationVar(&o.hang, "hang", 0, "fail a quick test that makes no progress for this long; 0: never")
+	flags.IntVar(&o.repeat.rounds, "rounds", 0, "run the tests this often for each value of -procs, shuffled")
+	flags.StringVar(&o.repeat.procs, "procs", "1,2,8", "with -rounds: the values of GOMAXPROCS")
+	flags.Int64Var(&o.repeat.seed, "seed", 0, "with -rounds: the order of the tests; 0: a new one for each run")
+	flags.IntVar(&o.repeat.load, "load", runtime.GOMAXPROCS(0), "with -rounds: how many processors to keep busy")
+	err = flags.Parse(args)
+	o.args = args[:len(args)-flags.NArg()]
+	return o, flags.Args(), err
+}
+
 func run(args []string) error {
+	o, args, err := parseOptions(args)
+	if err != nil {
+		return err
+	}
 	if len(args) > 3 && args[0] == "exec" {
-		return execTest(args[1], args[3:])
+		return execTest(o, args[1], args[3:])
 	}
 	if len(args) < 2 || !slices.Contains([]string{quick, long, all}, args[0]) {
-		return errors.New("usage: tiers quick|long|all PACKAGE... [-FLAG of go test...]")
+		return errors.New("usage: tiers [-FLAG...] quick|long|all PACKAGE... [-FLAG of go test...]")
 	}
 	firstFlag := slices.IndexFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "-") })
 	if firstFlag < 0 {
 		firstFlag = len(args)
 	}
-	return runTier(args[0], args[1:firstFlag], args[firstFlag:])
+	return runTier(o, args[0], args[1:firstFlag], args[firstFlag:])
 }
 
-func runTier(tier string, patterns, flags []string) error {
+func runTier(o options, tier string, patterns, flags []string) error {
 	root, err := os.Getwd()
 	if err != nil {
 		return err
@@ -77,31 +103,17 @@ func runTier(tier string, patterns, flags []string) error {
 
 	// The value of -exec is part of the key of Go's test cache. It has the hash of the rules, so that a result is not
 	// reused for another selection of tests. It has no path, so that clones share results.
-	wrapper := fmt.Sprintf("%s exec %s %.8x", filepath.Base(self), tier, sha256.Sum256(fmt.Append(nil, l.rules)))
+	wrapper := fmt.Sprintf("%s %s exec %s %.8x", filepath.Base(self), strings.Join(o.args, " "), tier,
+		sha256.Sum256(fmt.Append(nil, l.rules)))
+	if o.repeat.rounds > 0 {
+		flags = append(flags, "-count=1") // no cached results
+		stop := spin(o.repeat.load)
+		defer stop()
+	}
 	cmd := goCommand(slices.Concat([]string{"test", "-json", "-exec", wrapper}, packages, flags)...)
 	cmd.Env = append(os.Environ(), rootVariable+"="+root,
 		"PATH="+filepath.Dir(self)+string(os.PathListSeparator)+os.Getenv("PATH"))
 	return newReport(os.Stdout, len(packages)).follow(cmd)
-}
-
-// execTest replaces this process with a test binary. The go command has started it in the folder of the package.
-func execTest(tier string, command []string) error {
-	root := os.Getenv(rootVariable)
-	l, err := readList(root)
-	if err != nil {
-		return err
-	}
-	here, err := os.Getwd()
-	if err != nil {
-		return err
-	}
-	dir, err := filepath.Rel(root, here)
-	if err != nil {
-		return err
-	}
-	// The go command caches a result only if it finds this log of the test's inputs, and with -exec it asks for none.
-	command = append(command, "-test.testlogfile="+filepath.Join(filepath.Dir(command[0]), "testlog.txt"))
-	return syscall.Exec(command[0], append(command, l.rules[dir].flags(tier)...), os.Environ())
 }
 
 // testedPackages returns the folders, relative to the root, of the packages that match a pattern and have tests.

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -28,7 +29,7 @@ func writeFile(t *testing.T, root, name, text string) {
 
 // newModule writes a module with a list, and a package p with the given tests.
 func newModule(t *testing.T, list, tests string) (root string) {
-	root = t.TempDir()
+	root = filepath.Join(t.TempDir(), "with a space")
 	writeFile(t, root, "go.mod", "module example\n")
 	writeFile(t, root, listFile, list)
 	writeFile(t, root, "p/p_test.go", "package p\nimport \"testing\"\n"+tests)
@@ -86,6 +87,46 @@ func TestFailuresAreReported(t *testing.T) {
 				t.Errorf("the output lacks %q:\n%s", c.output, out)
 			}
 		})
+	}
+}
+
+func TestHangingTestFails(t *testing.T) {
+	root := newModule(t, "", `import "time"
+		func TestA(*testing.T) {}
+		func TestB(t *testing.T) { t.Run("sub", func(*testing.T) { waitForever() }) }
+		func waitForever() { time.Sleep(time.Hour) }`)
+	out := wantTotals(t, root, "-hang 5s quick ./...", "1 passed, 1 failed, 0 skipped")
+	for _, want := range []string{"TestB/sub hangs", "example/p.waitForever", "failed: example/p TestB\n"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("the output lacks %q:\n%s", want, out)
+		}
+	}
+}
+
+func TestRepetitionNamesTheFailedRuns(t *testing.T) {
+	root := newModule(t, "long p TestLong", `import ("flag"; "runtime")
+		func TestLong(t *testing.T) { t.Fail() }
+		func TestA(t *testing.T) {
+			if runtime.GOMAXPROCS(0) == 8 { t.Error("order", flag.Lookup("test.shuffle").Value) }
+		}
+		func TestB(t *testing.T) {
+			if runtime.GOMAXPROCS(0) == 3 { go func() { panic("evidence") }(); select {} }
+		}`)
+	out := wantTotals(t, root, "-rounds 2 -load 1 quick ./...", "10 passed, 2 failed, 0 skipped")
+	commands := regexp.MustCompile(`failed: example/p TestA\n\tmake test-flaky PKGS=./p PROCS=8 SEED=(\d+)\n`).
+		FindAllStringSubmatch(out, -1)
+	if len(commands) != 2 {
+		t.Fatalf("want two commands:\n%s", out)
+	}
+	seed := commands[0][1]
+	again := wantTotals(t, root, "-rounds 1 -load 0 -procs 8 -seed "+seed+" quick ./p", "1 passed, 1 failed, 0 skipped")
+	if want := "order " + seed + "\n"; !strings.Contains(out, want) || !strings.Contains(again, want) {
+		t.Errorf("both runs must have the order %s:\n%s\n%s", seed, out, again)
+	}
+
+	out = wantTotals(t, root, "-rounds 1 -load 0 -procs 3,1 quick ./p -run TestB", "1 passed, 1 failed, 0 skipped")
+	if !strings.Contains(out, "panic: evidence") || !strings.Contains(out, "PKGS=./p PROCS=3 SEED=") {
+		t.Errorf("the output lacks the panic or its command:\n%s", out)
 	}
 }
 

@@ -29,9 +29,10 @@ type report struct {
 }
 
 type packageRun struct {
-	output     []string            // printed outside the tests
-	tests      map[string][]string // the output of each test that has not ended, with that of its subtests
-	testFailed bool
+	output   []string            // printed outside the tests
+	tests    map[string][]string // the output of each test that has not ended, with that of its subtests
+	failed   []string            // the tests that have failed in this run of the binary
+	reported bool                // a failure of the package is in the report
 }
 
 func newReport(out io.Writer, packages int) *report {
@@ -72,6 +73,10 @@ func (r *report) add(line []byte) {
 	test, _, isSubtest := strings.Cut(e.Test, "/")
 	isResult := e.Action == "pass" || e.Action == "fail" || e.Action == "skip"
 	switch {
+	case e.Action == "output" && strings.HasPrefix(e.Output, runPassed):
+		p.output = nil
+	case e.Action == "output" && strings.HasPrefix(e.Output, runFailed):
+		r.failRun(e.Package, "\n\t"+strings.TrimSpace(strings.TrimPrefix(e.Output, runFailed)))
 	case e.Action == "output" && test == "":
 		p.output = append(p.output, e.Output)
 	case e.Action == "output":
@@ -92,28 +97,38 @@ func (r *report) endTest(pkg, test, result string) {
 		r.skipped++
 	default:
 		fmt.Fprint(r.out, strings.Join(p.tests[test], ""))
-		r.failures = append(r.failures, pkg+" "+test)
-		p.testFailed = true
+		p.failed = append(p.failed, pkg+" "+test)
 	}
 	delete(p.tests, test)
 }
 
 func (r *report) endPackage(pkg, result string) {
 	p := r.running[pkg]
+	last := max(len(p.output)-1, 0) // the go command's line, such as "ok  raftlog  (cached)"
+	summary := strings.TrimSpace(strings.Join(p.output[last:], ""))
+	p.output = p.output[:last]
+	if result == "fail" && !p.reported {
+		r.failRun(pkg, "")
+	}
 	delete(r.running, pkg)
 	r.ended++
-	last := max(len(p.output)-1, 0) // the go command's line, such as "ok  raftlog  (cached)"
-	if result == "fail" {
-		for _, test := range slices.Sorted(maps.Keys(p.tests)) { // a panic or a timeout has interrupted these
-			fmt.Fprint(r.out, strings.Join(p.tests[test], ""))
-		}
-		fmt.Fprint(r.out, strings.Join(p.output[:last], ""))
-		if !p.testFailed {
-			r.failures = append(r.failures, pkg)
-		}
+	fmt.Fprintf(r.out, "%s\t[%d of %d after %s]\n", summary, r.ended, r.packages, time.Since(r.began).Round(time.Second))
+}
+
+// failRun ends a failed run of a package's binary, and lists each of its failures with a suffix.
+func (r *report) failRun(pkg, suffix string) {
+	p := r.running[pkg]
+	for _, test := range slices.Sorted(maps.Keys(p.tests)) { // a panic or a timeout has interrupted these
+		fmt.Fprint(r.out, strings.Join(p.tests[test], ""))
 	}
-	fmt.Fprintf(r.out, "%s\t[%d of %d after %s]\n", strings.TrimSpace(strings.Join(p.output[last:], "")), r.ended,
-		r.packages, time.Since(r.began).Round(time.Second))
+	fmt.Fprint(r.out, strings.Join(p.output, ""))
+	if len(p.failed) == 0 {
+		p.failed = []string{pkg}
+	}
+	for _, failure := range p.failed {
+		r.failures = append(r.failures, failure+suffix)
+	}
+	*p = packageRun{tests: map[string][]string{}, reported: true}
 }
 
 // finish prints the totals, after the go command has ended with the given result.
