@@ -10,8 +10,13 @@ STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.11.0
 VULNDB    := golang.org/x/vulndb@v0.0.0-20261105234957-e22db6528018
 # The Go release that builds releases. The go command downloads it; "local" selects the installed one.
-RELEASE_TOOLCHAIN ?= go1.26.10
+RELEASE_TOOLCHAIN ?= go1.26.12
 TEST_TIMEOUT ?= 30m
+# How long a quick test may run without starting or ending a subtest. With the time for its stacks, that is three minutes.
+HANG_TIMEOUT ?= 160s
+# How often test-flaky runs each package with each GOMAXPROCS.
+ROUNDS    ?= 5
+PROCS     ?= 1,2,8
 # How many packages test builds and runs at a time. Many tests wait, so a machine with up to four processors gets two
 # more. Elsewhere, and if GOFLAGS has -p, the go command decides, which also knows a container's CPU quota.
 TEST_JOBS ?= $(if $(filter -p=%,$(GOFLAGS)),,$(shell n=$$(getconf _NPROCESSORS_ONLN); [ $$n -gt 4 ] || echo $$((n + 2))))
@@ -98,7 +103,7 @@ clean: ## Remove build output
 	rm -rf bin dist
 
 ##@ Check a change
-.PHONY: check test test-long test-tools fmt vet lint lint-nested race race-sample compat compat-api vulns ci bin/tiers/tiers
+.PHONY: check test test-long test-flaky test-tools fmt vet lint lint-nested race race-sample compat compat-api vulns ci bin/tiers/tiers
 
 check: bin/tiers/tiers ## Check the format, run go vet, and run the short tests that start no broker
 	@GO='$(GO)' ./scripts/verify/check
@@ -112,12 +117,18 @@ TEST_FLAGS = -vet=off $(TEST_JOBS:%=-p %) -toolexec 'nice $(TOOL_ENV)' -timeout 
 NAMED_PKGS = $(if $(filter file,$(origin PKGS)),,$(PKGS))
 
 test: bin/tiers/tiers ## Run the quick tests of every layer and protocol; PKGS=./raftlog/... runs all tests of those packages
-	@GO='$(GO)' $< $(if $(NAMED_PKGS),all,quick) $(PKGS) $(TEST_FLAGS)
+	@GO='$(GO)' $< -hang $(HANG_TIMEOUT) $(if $(NAMED_PKGS),all,quick) $(PKGS) $(TEST_FLAGS)
 	$(if $(filter ./...,$(NAMED_PKGS)),@$(MAKE) --no-print-directory replay)
 
 test-long: bin/tiers/tiers ## Run the other tests: simulations, slow cluster tests, and the replay of real servers' answers
 	@GO='$(GO)' $< $(if $(NAMED_PKGS),all,long) $(PKGS) $(TEST_FLAGS)
 	$(if $(filter ./...,$(PKGS)),@$(MAKE) --no-print-directory replay)
+
+# The load slows every test down, and would starve a compiler at a low priority.
+test-flaky: HANG_TIMEOUT = 10m
+test-flaky: bin/tiers/tiers ## Run the quick tests ROUNDS=5 times with each of PROCS=1,2,8, shuffled, beside a load on all processors or on LOAD=; PKGS=, SEED=, ARGS='-run TestName'
+	@GO='$(GO)' $< -hang $(HANG_TIMEOUT) -rounds $(ROUNDS) -procs $(PROCS) $(SEED:%=-seed %) $(LOAD:%=-load %) \
+		quick $(PKGS) -vet=off $(TEST_JOBS:%=-p %) -timeout 0 $(ARGS)
 
 test-tools: check-go ## Test the release tool, the soak's checks and the benchmark of other systems
 	$(GO) -C scripts/deploy/release test -vet=off ./...
@@ -193,7 +204,7 @@ sim: check-go ## Simulate whole clusters under random faults on a virtual clock;
 
 chaos: build ## Inject faults into real brokers and check the result; SCENARIO=kill-leader (or all, list), TIME=20s of faults each, SEED=, REPEAT=, FROM=older binary
 	@$(GO) build -o bin/chaos ./scripts/chaos
-	@./bin/chaos -flotilla bin/flotilla -scenario $(SCENARIO) -time $(TIME) $(if $(SEED),-seed $(SEED)) $(if $(REPEAT),-repeat $(REPEAT)) $(if $(FROM),-from $(FROM)) $(ARGS)
+	@./bin/chaos -flotilla bin/flotilla -scenario $(SCENARIO) -time $(TIME) $(if $(SEED),-seed $(SEED)) $(if $(REPEAT),-repeat $(REPEAT)) $(if $(FROM),-from '$(FROM)') $(ARGS)
 
 bin/soak: check-go
 	@$(GO) -C scripts/chaos/soak build -o '$(CURDIR)/$@' .
@@ -250,13 +261,16 @@ conformance-short: build ## Run a short case of each suite that has a Go client;
 	$(GO) -C scripts/conformance/registry test -vet=off -count=1 -v -run '^TestFranz$$' .
 	$(GO) -C scripts/conformance/jms test -vet=off -count=1 -v -run '^TestGoAMQP$$' .
 
+# Make's abspath would split a path at its spaces.
+FROM_PATH = $(if $(filter-out /%,$(firstword $(FROM))),$(CURDIR)/)$(FROM)
+
 # Without a list of packages, go test also shows the output of a passing run, which has the retries.
 matrix: build ## Run every protocol through every operation on a cluster; ARGS='-run Matrix/Kill -protocols mqtt', FROM=older binary
-	$(GO) -C scripts/conformance/matrix test -vet=off -count=1 -timeout 20m $(ARGS) -flotilla '$(CURDIR)/bin/flotilla' $(if $(FROM),-from '$(abspath $(FROM))')
+	$(GO) -C scripts/conformance/matrix test -vet=off -count=1 -timeout 20m $(ARGS) -flotilla '$(CURDIR)/bin/flotilla' $(if $(FROM),-from '$(FROM_PATH)')
 
 .PHONY: test-upgrade
 test-upgrade: build ## Upgrade clusters from the last release, which is built from Git history unless FROM= names its binary
-	@GO='$(GO)' ./scripts/verify/upgrade '$(abspath $(FROM))'
+	@GO='$(GO)' ./scripts/verify/upgrade '$(FROM_PATH)'
 
 DIFFERENTIAL = $(GO) -C scripts/conformance/differential test -vet=off -count=1
 
@@ -389,7 +403,7 @@ test-object-store: build ## Test against SeaweedFS, MinIO and emulators of Azure
 	FLOTILLA_SEAWEEDFS=$$(./scripts/verify/seaweedfs) && FLOTILLA_MINIO=$$(./scripts/verify/minio) && \
 		FLOTILLA_AZURITE=$$(./scripts/verify/azurite) && FLOTILLA_FAKE_GCS=$$(./scripts/verify/fake-gcs-server) && \
 		export FLOTILLA_SEAWEEDFS FLOTILLA_MINIO FLOTILLA_AZURITE FLOTILLA_FAKE_GCS && \
-		FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 20m ./broker/internal/storage/objectstore/... && \
+		FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 20m -v ./broker/internal/storage/objectstore/... && \
 		FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) -C scripts/conformance/kafka test -count=1 -v -run '^TestTieredReplay$$' .
 
 tables: build ## Compare Iceberg tables with their topics and with PostgreSQL and MySQL in Spark, PyIceberg and DuckDB, under kills (needs Python, Java, Maven, PostgreSQL and MySQL)
@@ -414,10 +428,11 @@ test-kubernetes: build ## Test the Helm chart under load in a private Kubernetes
 	./scripts/verify/kubernetes/isolate bin/kubernetes bin/kubernetes/kubernetes $(ARGS)
 
 ##@ Run every night
-NIGHTLY := race sim chaos power fuzz conformance debian examples upgrade stall ordinary sweep overload noisy
+NIGHTLY := flaky checks race sim scale chaos power fuzz conformance kafka debian differential examples console monitoring
+NIGHTLY += stores mirror tables upgrade packages kubernetes stall ordinary sweep memory overload noisy
 .PHONY: nightly $(NIGHTLY:%=nightly-%)
 
-nightly: ## Run nightly-race, -sim, -chaos, -power, -fuzz, -conformance, -debian, -examples, -upgrade, -stall, -ordinary, -sweep, -overload and -noisy, and list their results; takes hours
+nightly: ## Run every test that CI leaves out, and list the results; takes many hours. nightly-PART runs one part of scripts/verify/nightly
 	@GO='$(GO)' ./scripts/verify/nightly $(NIGHTLY)
 
 $(NIGHTLY:%=nightly-%): nightly-%:

@@ -22,17 +22,29 @@ jobs:
       fail-fast: false
       matrix:
         include:
+          - { part: flaky, minutes: 240 }
+          - { part: checks, minutes: 45 }
           - { part: race, minutes: 180 }
           - { part: sim, minutes: 95 }
+          - { part: scale, minutes: 90 }
           - { part: chaos, minutes: 120, packages: iproute2 strace, root: true }
           - { part: power, minutes: 45, packages: xfsprogs btrfs-progs, root: true }
           - { part: fuzz, minutes: 240 }
           - { part: conformance, minutes: 150, packages: kcat mosquitto-clients, clients: true }
+          - { part: kafka, minutes: 75 }
+          - { part: differential, minutes: 240, clients: true }
           - { part: examples, minutes: 45, packages: iproute2 kcat mosquitto-clients, clients: true }
+          - { part: stores, minutes: 75, packages: kcat, clients: true }
+          - { part: mirror, minutes: 60, packages: kcat, clients: true }
+          - { part: tables, minutes: 180, clients: true }
           - { part: upgrade, minutes: 60 }
-          - { part: stall, minutes: 120 }
+          - { part: packages, minutes: 60, root: true,
+              packages: debootstrap debian-archive-keyring systemd-container iproute2 socat umoci jq kcat }
+          - { part: kubernetes, minutes: 75, packages: containernetworking-plugins iproute2 iptables, root: true }
+          - { part: stall, minutes: 120, root: true, cgroup: true }
           - { part: ordinary, minutes: 75, packages: iproute2 strace, clients: true, root: true }
           - { part: sweep, minutes: 135, packages: iproute2 strace, clients: true, root: true }
+          - { part: memory, minutes: 45 }
           - { part: overload, minutes: 45, root: true, cgroup: true }
           - { part: noisy, minutes: 45, root: true, cgroup: true }
     env:
@@ -47,7 +59,7 @@ jobs:
           go-version: "1.26"
           check-latest: true
           cache-dependency-path: "**/go.sum"
-      # The image has a C compiler, Java 17, Maven, Node.js and conda.
+      # The image has a C compiler, Java 17, Maven, Node.js, Cargo, conda, the AWS CLI and containerd.
       - uses: actions/setup-python@v7
         if: matrix.clients
         with:
@@ -60,6 +72,9 @@ jobs:
       - name: Install grpcurl
         if: matrix.part == 'examples'
         run: go install github.com/fullstorydev/grpcurl/cmd/grpcurl@v1.9.3
+      - name: Install PostgreSQL
+        if: matrix.part == 'tables'
+        run: scripts/verify/conda postgresql postgresql=15 >>"$GITHUB_PATH"
       - name: Allow the user namespaces in which the examples and the tests of full disks run
         if: matrix.clients
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
@@ -87,12 +102,21 @@ jobs:
           path: bin/nightly
           retention-days: 30
 
-  # This part tests Debian's own packages, so it cannot run on the runner's system.
+  # These parts use Debian's own packages, so they cannot run on the runner's system.
   debian:
+    name: ${{ matrix.part }}
     runs-on: ubuntu-24.04
     container: golang:1.26-bookworm
     timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { part: debian, packages: $(cat scripts/conformance/debian/packages.txt) }
+          - { part: console, packages: chromium }
+          - { part: monitoring, packages: prometheus }
     env:
+      PART: ${{ matrix.part }}
       GOFLAGS: -buildvcs=false # the checkout belongs to another user than the container's
     steps:
       - uses: actions/checkout@v7
@@ -101,6 +125,6 @@ jobs:
       - name: Install packages
         run: |
           apt-get update -q
-          xargs apt-get install -q -y --no-install-recommends <scripts/conformance/debian/packages.txt
+          apt-get install -q -y --no-install-recommends ${{ matrix.packages }}
       - name: Run
-        run: make nightly-debian
+        run: make "nightly-$PART"

@@ -116,7 +116,7 @@ func startConfined(t *testing.T, brokers int) *cluster {
 	for i := range brokers {
 		group, err := measure.NewCgroup(*cgroupFlag, memoryLimit)
 		if err != nil {
-			t.Logf("only the peak of resident memory is checked: %v", err)
+			t.Logf("the brokers run without cgroups, so their resident memory is checked instead: %v", err)
 			return startCluster(t, brokers, nil)
 		}
 		t.Cleanup(func() {
