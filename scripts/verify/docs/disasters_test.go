@@ -168,6 +168,7 @@ func salvageDisk(d *drill) {
 func deleteTopic(d *drill) {
 	d.backUp("a b")
 	d.run("flotilla topic delete orders --yes")
+	d.contains(d.run(d.next()), "retention is paused")
 	d.run(d.next())
 	d.awaitRecords("orders", "a b")
 }
