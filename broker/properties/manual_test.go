@@ -8,7 +8,7 @@ import (
 )
 
 func TestManualHasTheTables(t *testing.T) {
-	page, err := os.ReadFile("../../docs/concepts/messages.md")
+	page, err := os.ReadFile("../../docs/reference/messages.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func TestManualHasTheTables(t *testing.T) {
 	}
 	for _, want := range []string{properties, headers} {
 		if !strings.Contains(string(page), want+"\n") {
-			t.Errorf("docs/concepts/messages.md must have this table:\n%s", want)
+			t.Errorf("docs/reference/messages.md must have this table:\n%s", want)
 		}
 	}
 }
