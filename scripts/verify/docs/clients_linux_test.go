@@ -30,16 +30,20 @@ for name in ("avro", "httpfs", "iceberg"): import_extension(name)'
 `
 
 // interpreters has the command that runs a block of each language. Shell blocks of one page share their variables.
-var interpreters = map[string]string{"sh": "source", "python": "python3", "java": "java"}
+var interpreters = map[string]string{"sh": "source", "python": "python3"}
 
 // TestClientExamples runs the blocks marked <!-- run with clients --> as they are written, against 'flotilla dev'. If
 // the next block is a text block, it must equal the standard output. Each page gets its own network namespace, so an
 // example can reach neither a developer's cluster nor a cloud service.
+//
+// A block marked <!-- save as NAME --> becomes a file in the page's directory. Of a block marked
+// <!-- install and run -->, only the last line runs in the namespace. The lines before it need the package registries,
+// so they run first, with the developer's network and environment.
 func TestClientExamples(t *testing.T) {
 	if *clientsDir == "" {
 		t.Skip("needs third-party clients: run 'make test-examples'")
 	}
-	for _, tool := range strings.Fields("bash curl grpcurl ip java kcat mosquitto_pub mosquitto_sub") {
+	for _, tool := range strings.Fields("bash curl grpcurl ip java javac kcat mosquitto_pub mosquitto_sub mvn node npm") {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Fatalf("install %s: %v", tool, err)
 		}
@@ -60,8 +64,16 @@ func checkClientExamples(t *testing.T, blocks []block) {
 		script += duckDBPrelude
 	}
 	for _, b := range blocks {
+		if b.file != "" {
+			writeFile(t, filepath.Join(dir, b.file), b.code)
+		}
 		if !b.needsClients {
 			continue
+		}
+		if b.installs {
+			lastLine := strings.LastIndex(strings.TrimSpace(b.code), "\n") + 1
+			install(t, dir, b.code[:lastLine])
+			b.code = b.code[lastLine:]
 		}
 		interpreter, ok := interpreters[b.language]
 		if !ok {
@@ -89,6 +101,16 @@ func checkClientExamples(t *testing.T, blocks []block) {
 	}
 }
 
+// install runs the commands with which a page installs a client into its directory.
+func install(t *testing.T, dir, commands string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "bash", "-euc", commands)
+	cmd.Dir = dir
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%s%v\n%s", commands, err, out)
+	}
+}
+
 // runIsolated runs a script in new namespaces. The shell is the first process there, so all others end with it.
 func runIsolated(t *testing.T, dir, script string) ([]byte, error) {
 	t.Helper()
@@ -98,7 +120,6 @@ func runIsolated(t *testing.T, dir, script string) ([]byte, error) {
 	cmd.Dir = dir
 	cmd.Env = []string{
 		fmt.Sprintf("PATH=%s:%[1]s/examples-python/bin:%s", *clientsDir, os.Getenv("PATH")),
-		"CLASSPATH=" + *clientsDir + "/jms-jars/*",
 		"HOME=" + dir, "AWS_EC2_METADATA_DISABLED=true", "NO_GCE_CHECK=true",
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{

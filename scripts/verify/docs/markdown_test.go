@@ -11,6 +11,7 @@ import (
 var (
 	fenceLine   = regexp.MustCompile("^( *)(```+|~~~+) *([^`\\s]*)[^`]*$")
 	notRun      = regexp.MustCompile(`^<!-- not run: \S.* -->$`)
+	saveAs      = regexp.MustCompile(`^<!-- save as (\w[\w.]*) -->$`)
 	heading     = regexp.MustCompile(`(?m)^#{1,6} +(.*?) *$`)
 	codeSpan    = regexp.MustCompile("`[^`\n]*`")
 	inlineLink  = regexp.MustCompile(`\]\(([^)\s]+)(?: "[^"]*")?\)`)
@@ -30,8 +31,23 @@ type block struct {
 	code     string
 	skipped  bool // preceded by <!-- not run: reason -->
 
-	needsClients bool // preceded by <!-- run with clients -->
-	exact        bool // preceded by <!-- exact output -->
+	needsClients bool   // preceded by <!-- run with clients --> or <!-- install and run -->
+	installs     bool   // preceded by <!-- install and run -->: all lines but the last install a client
+	exact        bool   // preceded by <!-- exact output -->
+	file         string // the NAME of a preceding <!-- save as NAME -->
+}
+
+// newBlock returns an empty block with the marks of the line that precedes it.
+func newBlock(language string, line int, previous string) block {
+	b := block{language: language, line: line}
+	b.skipped = notRun.MatchString(previous)
+	b.installs = previous == "<!-- install and run -->"
+	b.needsClients = b.installs || previous == "<!-- run with clients -->"
+	b.exact = previous == "<!-- exact output -->"
+	if m := saveAs.FindStringSubmatch(previous); m != nil {
+		b.file = m[1]
+	}
+	return b
 }
 
 func parsePage(text string) page {
@@ -43,11 +59,7 @@ func parsePage(text string) page {
 		switch {
 		case fence == "" && m != nil:
 			indent, fence = m[1], m[2]
-			p.blocks = append(p.blocks, block{
-				language: m[3], line: i + 2,
-				skipped: notRun.MatchString(previous), needsClients: previous == "<!-- run with clients -->",
-				exact: previous == "<!-- exact output -->",
-			})
+			p.blocks = append(p.blocks, newBlock(m[3], i+2, previous))
 		case fence == "":
 			prose = append(prose, line)
 		case m != nil && m[3] == "" && strings.HasPrefix(m[2], fence):
@@ -101,12 +113,18 @@ func TestParsePage(t *testing.T) {
 		"`f[T](x)`", "[ref]: other.md",
 		"<!-- exact output -->",
 		"```text", "42", "```",
+		"<!-- save as a.py -->",
+		"```python", "pass", "```",
+		"<!-- install and run -->",
+		"```sh", "true", "```",
 	}, "\n"))
 	for _, c := range []struct{ got, want any }{
 		{p.blocks, []block{
 			{language: "sh", line: 4, code: "# comment [a](b)\n", skipped: true},
 			{language: "go", line: 8, code: "package main\n", needsClients: true},
 			{language: "text", line: 16, code: "42\n", exact: true},
+			{language: "python", line: 20, code: "pass\n", file: "a.py"},
+			{language: "sh", line: 24, code: "true\n", needsClients: true, installs: true},
 		}},
 		{p.anchors(), []string{"pubsub-and-queuelockms", "limits", "limits-1"}},
 		{p.links(), []string{"limits.md#all", "other.md"}},
