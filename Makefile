@@ -385,12 +385,10 @@ conformance-debian: build ## Run Debian 12's clients against a secured cluster (
 ##@ Test with other systems
 .PHONY: test-examples test-console test-monitoring test-object-store test-mirror test-chart test-kubernetes tables
 
-test-examples: build ## Run the manual's examples with real clients (needs Linux, Python, Java, Maven, ip, curl, kcat, grpcurl and mosquitto-clients)
+test-examples: build ## Run the manual's examples with real clients (needs Linux, Python, Java, Maven, Node.js, ip, curl, kcat, grpcurl and mosquitto-clients)
 	@test -x bin/examples-python/bin/python || python3 -m venv bin/examples-python
 	@bin/examples-python/bin/pip install --quiet --disable-pip-version-check --requirement scripts/verify/docs/testdata/requirements.txt
-	@test -d bin/jms-jars || mvn -q -B -f scripts/conformance/jms/pom.xml dependency:copy-dependencies \
-		-DoutputDirectory='$(CURDIR)/bin/jms-jars'
-	$(GO) test -count=1 -v ./scripts/verify/docs -run '^TestClientExamples$$' -clients '$(CURDIR)/bin' $(ARGS)
+	$(GO) test -count=1 -timeout 40m -v ./scripts/verify/docs -run '^TestClientExamples$$' -clients '$(CURDIR)/bin' $(ARGS)
 
 test-console: build ## Test the web console in Chromium, if installed
 	cd scripts/conformance/console && FLOTILLA_BINARY='$(CURDIR)/bin/flotilla' $(GO) test -count=1 -timeout 15m -v . $(ARGS)

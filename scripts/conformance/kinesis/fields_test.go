@@ -20,7 +20,7 @@ const misfit = "[[[]]]"
 // Each field of the SDK's requests must be decoded, or be named among the differences in the manual. A broker that
 // decodes a field refuses a value of the wrong type.
 func TestEveryFieldIsReadOrListed(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/protocols/kinesis.md")
+	page, err := os.ReadFile("../../../docs/reference/kinesis.md")
 	clienttest.Must(t, err)
 	_, differences, _ := strings.Cut(string(page), "## Differences")
 	differences, _, _ = strings.Cut(differences, "## Limits")

@@ -43,7 +43,8 @@ func TestClientExamples(t *testing.T) {
 	if *clientsDir == "" {
 		t.Skip("needs third-party clients: run 'make test-examples'")
 	}
-	for _, tool := range strings.Fields("bash curl grpcurl ip java javac kcat mosquitto_pub mosquitto_sub mvn node npm") {
+	const tools = "bash curl grpcurl ip java javac kcat mosquitto_pub mosquitto_sub mvn node npm"
+	for _, tool := range strings.Fields(tools) {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Fatalf("install %s: %v", tool, err)
 		}

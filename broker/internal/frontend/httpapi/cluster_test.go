@@ -158,7 +158,7 @@ func manual(c caller) {
 	if _, err := exec.LookPath("curl"); err != nil {
 		c.Skip("curl is not installed")
 	}
-	page, err := os.ReadFile("../../../../docs/protocols/http.md")
+	page, err := os.ReadFile("../../../../docs/reference/http.md")
 	c.must(err)
 	var turn atomic.Int32
 	var called sync.Map

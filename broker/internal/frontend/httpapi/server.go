@@ -1,4 +1,4 @@
-// Package httpapi serves the HTTP API, which openapi.yaml and docs/protocols/http.md describe. It keeps no state
+// Package httpapi serves the HTTP API, which openapi.yaml and docs/reference/http.md describe. It keeps no state
 // between requests, so any broker serves any request.
 package httpapi
 

@@ -1,4 +1,4 @@
-// Package kinesis serves the API of Amazon Kinesis Data Streams, as docs/protocols/kinesis.md describes it. Package
+// Package kinesis serves the API of Amazon Kinesis Data Streams, as docs/reference/kinesis.md describes it. Package
 // streams keeps the shards, and the catalog keeps tags and consumers, so any broker serves any request.
 package kinesis
 

@@ -11,5 +11,5 @@
 //	push.go                 messages to endpoints by HTTP
 //	seek.go                 going back to a time or a snapshot
 //
-// docs/protocols/pubsub.md says what is like Google's service, and what is not.
+// docs/reference/pubsub.md says what is like Google's service, and what is not.
 package pubsub

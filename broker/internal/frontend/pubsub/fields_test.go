@@ -26,7 +26,7 @@ var (
 // Each field of a request must be read, or be named among the differences in the manual. The test looks for the name of
 // the field's getter in the package, so it does not notice a field whose name another message has too.
 func TestEveryFieldIsReadOrListed(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/protocols/pubsub.md")
+	page, err := os.ReadFile("../../../../docs/reference/pubsub.md")
 	if err != nil {
 		t.Fatal(err)
 	}

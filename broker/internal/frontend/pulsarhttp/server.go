@@ -1,4 +1,4 @@
-// Package pulsarhttp serves Pulsar's admin API and HTTP lookup. docs/protocols/pulsar-admin.md describes them.
+// Package pulsarhttp serves Pulsar's admin API and HTTP lookup. docs/reference/pulsar-admin.md describes them.
 package pulsarhttp
 
 import (

@@ -1,5 +1,5 @@
 // Package rabbithttp serves the part of RabbitMQ's management HTTP API that tools depend on.
-// docs/protocols/rabbitmq-management.md describes it.
+// docs/reference/rabbitmq-management.md describes it.
 package rabbithttp
 
 import (

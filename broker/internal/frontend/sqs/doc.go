@@ -9,5 +9,5 @@
 //	queues.go, attributes.go   actions on queues, and what their attributes are here
 //	messages.go, message.go    actions on messages, and what a message is in the log
 //
-// docs/protocols/sqs.md says what is like SQS, and what is not.
+// docs/reference/sqs.md says what is like SQS, and what is not.
 package sqs

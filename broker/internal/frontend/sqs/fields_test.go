@@ -15,7 +15,7 @@ var unimplementedByAWS = map[string]bool{"StringListValues": true, "BinaryListVa
 
 // Each field of the SDK's requests must be decoded, or be named among the differences in the manual.
 func TestEveryFieldIsReadOrListed(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/protocols/sqs.md")
+	page, err := os.ReadFile("../../../../docs/reference/sqs.md")
 	if err != nil {
 		t.Fatal(err)
 	}

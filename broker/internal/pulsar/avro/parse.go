@@ -16,7 +16,7 @@ import (
 	"unicode"
 )
 
-// docs/protocols/pulsar-admin.md lists these limits.
+// docs/reference/pulsar-admin.md lists these limits.
 const (
 	depthMax     = 200
 	nameBytesMax = 1000

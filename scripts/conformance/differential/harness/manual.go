@@ -7,7 +7,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -17,14 +16,14 @@ import (
 
 const (
 	listFile = "differences.yaml"
-	// referencePage has the differences that cannot change an application.
-	referencePage = "reference/differences.md"
+	// minorPage has the differences that cannot change an application.
+	minorPage = "differences.md"
 )
 
 // keptDifference is an entry of differences.yaml. Its texts are Markdown.
 type keptDifference struct {
 	ID string `yaml:"id"`
-	// Page is the protocol's file in docs/protocols. Links in the texts are relative to it.
+	// Page is the protocol's file in docs/reference. Links in the texts are relative to it.
 	Page     string `yaml:"page"`
 	Subject  string `yaml:"subject"`
 	Real     string `yaml:"real"`
@@ -33,7 +32,7 @@ type keptDifference struct {
 	// Untested says why no golden trace shows the difference.
 	Untested string `yaml:"untested"`
 	// Clients is set if the difference can change an application. It names the test or the scenario that shows what a
-	// real client does then. Such an entry stands on the protocol's page, and any other on the reference page.
+	// real client does then. Such an entry stands on the protocol's reference page, and any other on minorPage.
 	Clients string `yaml:"clients"`
 }
 
@@ -134,21 +133,18 @@ func checkManual(t *testing.T, server string, files []traceFile) {
 			}
 		}
 		source := fmt.Sprintf("scripts/conformance/differential/%s/%s", filepath.Base(folder), listFile)
-		if err := checkTable("protocols/"+page, source, table(server, major)); err != nil {
+		if err := checkTable(page, source, table(server, major)); err != nil {
 			t.Errorf("%s: %v", page, err)
 		}
-		if err := checkTable(referencePage, source+" for "+page, relink(table(server, minor), page)); err != nil {
-			t.Errorf("%s: %v", referencePage, err)
+		if err := checkTable(minorPage, source+" for "+page, relink(table(server, minor), page)); err != nil {
+			t.Errorf("%s: %v", minorPage, err)
 		}
 	}
 }
 
-var linkToProtocol = regexp.MustCompile(`\]\((\w[\w.-]*\.md)`)
-
-// relink makes the links of a protocol's page work on the reference page.
+// relink makes the links of a protocol's reference page work on minorPage.
 func relink(text, page string) string {
-	text = strings.ReplaceAll(text, "](#", "]("+page+"#")
-	return linkToProtocol.ReplaceAllString(text, "](../protocols/$1")
+	return strings.ReplaceAll(text, "](#", "]("+page+"#")
 }
 
 func table(server string, list []keptDifference) string {
@@ -165,7 +161,7 @@ func table(server string, list []keptDifference) string {
 
 // checkTable compares the table below the comment that names its source. With -update it replaces that table.
 func checkTable(page, source, want string) error {
-	path := filepath.Join(root, "docs", page)
+	path := filepath.Join(root, "docs", "reference", page)
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return err

@@ -68,7 +68,7 @@
 - id: ignored-settings
   page: kafka.md
   subject: >-
-    `preallocate`, `remote.copy.lag.ms`, [similar settings](../reference/configuration.md#topic-settings), and a group's
+    `preallocate`, `remote.copy.lag.ms`, [similar settings](configuration.md#topic-settings), and a group's
     `*.assignment.interval.ms`
   real: They tune storage and the coordinator.
   flotilla: They have no effect, and their defaults describe what Flotilla does.
@@ -152,11 +152,11 @@
 
 - id: unknown-producer
   page: kafka.md
-  subject: The partition does not know an idempotent producer, and a batch may have overtaken an earlier one
+  subject: An idempotent producer that the partition does not know sends a batch while an earlier one may still be unstored
   real: The batch is stored. The earlier one then fails, or is stored out of order.
   flotilla: >-
-    The batch gets `NOT_ENOUGH_REPLICAS`, and the client's retry stores both in order. This happens behind a refused
-    batch, and once when a Java producer continues on a partition that has forgotten it.
+    The batch gets `NOT_ENOUGH_REPLICAS`, and the client's retry stores both in order. This happens to a batch that
+    follows a refused one. It also happens once when a Java producer continues on a partition that has forgotten it.
   reason: Records keep the order in which they were sent.
   untested: It needs a client that retries. The conformance suite has those.
   clients: TestProducersAfterRecreation, TestProducersAfterExpiry, TestProducersAfterOversizedFirstBatch
@@ -173,7 +173,7 @@
 
 - id: reserved-producer-ids
   page: kafka.md
-  subject: Produce or WriteTxnMarkers with a [producer ID of the brokers](../reference/limits.md#idempotent-producers)
+  subject: Produce or WriteTxnMarkers with a [producer ID of the brokers](limits.md#idempotent-producers)
   real: The broker has no producer IDs of its own.
   flotilla: It gets `CLUSTER_AUTHORIZATION_FAILED`.
   reason: The messages of other protocols would count as duplicates. InitProducerId never returns such an ID.
@@ -192,7 +192,7 @@
 
 - id: producer-memory
   page: kafka.md
-  subject: Produce by a [new producer while memory is short](../reference/limits.md#idempotent-producers)
+  subject: Produce by a [new producer while memory is short](limits.md#idempotent-producers)
   real: The number of producers has no limit.
   flotilla: It gets `NOT_ENOUGH_REPLICAS`, with the reason in the message.
   reason: Producer state has a memory limit. Clients retry within their configured limits.
@@ -374,13 +374,16 @@
 
 - id: stale-end
   page: kafka.md
-  subject: EndTxn before version 5, on a connection that the client may have given up
+  subject: A commit or abort (EndTxn before version 5) that arrives on an old connection
   real: It is accepted on any connection.
   flotilla: >-
-    On a connection that is older than the transaction's, or than a move of the coordinator, it gets
-    `CONCURRENT_TRANSACTIONS` once. The client then retries. After a move, a client without a software name, such as
-    kafkajs, instead commits one second later.
-  reason: A delayed request on such a connection could end the next transaction.
+    The broker first checks that the client is still waiting for the answer. It returns `CONCURRENT_TRANSACTIONS` once,
+    and the client retries. A connection is old if it was opened before the transaction's connection, or before the
+    coordinator moved. kafkajs never retries. So after a move, a client that sends no software name gets no error, and
+    its request takes effect if its connection stays open for one second.
+  reason: >-
+    A client that gets no answer repeats the request on a new connection. If the network delivers the first request
+    late, that request could end the client's next transaction.
   clients: TestCommitOnStaleConnection, TestCommitAfterCoordinatorMove
 
 - id: empty-partition
