@@ -264,8 +264,6 @@ const (
 	// TableKeyIDs: new upsert tables compare decoded keys, in a column that older brokers would not fill.
 	TableKeyIDs Level = 12
 
-	// Levels up to 12 are released and frozen. New features take level 13 until that is released too.
-
 	// SettledGaps: settled records and their commands go behind an unsettled record. Older brokers do not expect the
 	// gaps in such a log when they copy it to a new replica or back it up.
 	SettledGaps Level = 13
@@ -276,6 +274,8 @@ const (
 
 	// ReaderStalls: brokers ask each other for the queues and subscriptions that make no progress.
 	ReaderStalls Level = 13
+
+	// Levels up to 13 are released and frozen. New features take level 14 until that is released too.
 )
 
 // kafkaRow is a version of one of Kafka's features, and the level since which clients are told of it.
