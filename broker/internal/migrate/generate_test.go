@@ -27,6 +27,14 @@ func TestGenerate(t *testing.T) {
 	if *binary == "" || *fixture == "" {
 		t.Skip("needs -binary and -fixture")
 	}
+	generateOnOneBroker(t, kinds, "testdata")
+	if *fixture == gapsRelease {
+		generateOnOneBroker(t, gapKinds, gapFixtures)
+	}
+}
+
+// generateOnOneBroker starts the binary with all the listeners that it has, and writes a fixture into out.
+func generateOnOneBroker(t *testing.T, kinds []kind, out string) {
 	lease := try(ports.Reserve(3 + len(laterProtocols))).must(t)
 	defer lease.Release()
 	tlsDir, tlsConfig := certificates(t)
@@ -51,7 +59,7 @@ func TestGenerate(t *testing.T) {
 	c := try(procs.NewCluster(procs.Config{Binary: *binary, Brokers: 1, Kafka: true, Extra: flags})).must(t)
 	defer c.Close()
 	at := addresses{c.Addrs()[0], c.KafkaAddrs()[0], lease.Addrs[0], lease.Addrs[1], lease.Addrs[2], later, tlsConfig}
-	generate(t, c, at, kinds, objects, "testdata")
+	generate(t, c, at, kinds, objects, out)
 }
 
 // generate writes both rounds of some kinds, and packs the copies into a fixture in the directory out.
