@@ -44,6 +44,7 @@ type cluster struct {
 	first  []raft.Server // the group begins with these
 
 	buffers erasingBuffers
+	awayMax time.Duration // for the transports that listen makes; 0 is the default
 
 	mu    sync.Mutex
 	addrs map[raft.ServerAddress]string
@@ -96,7 +97,7 @@ func (c *cluster) listen(addr raft.ServerAddress) *transport.Transport {
 		c.t.Fatal(err)
 	}
 	tr, err := transport.New(transport.Config{
-		Local: addr, Listener: ln, Logger: testLogger(), LeaderLag: patience, Buffers: &c.buffers,
+		Local: addr, Listener: ln, Logger: testLogger(), LeaderLag: patience, Buffers: &c.buffers, AwayMax: c.awayMax,
 		Resolve: func(to raft.ServerAddress) (string, error) { return c.resolve(addr, to) },
 	})
 	if err != nil {

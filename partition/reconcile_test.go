@@ -232,6 +232,43 @@ func TestReconcileWithoutTheFirst(t *testing.T) {
 	}
 }
 
+// The appends to a broker that is gone wait for its return, here for longer than the test. Nothing else waits with them.
+func TestNothingWaitsForABrokerThatNeverReturns(t *testing.T) {
+	c := newCluster(t, 0)
+	c.awayMax = 10 * patience
+	for range 3 {
+		c.first = append(c.first, c.addNode(1).server)
+	}
+	for _, n := range c.nodes {
+		n.start()
+	}
+	c.fill(5, 100)
+	lost := c.followers()[0]
+	lost.discard()
+	lost.tr.Close()
+	c.eventually("the broker is gone", func() bool { return c.leader().tr.Gone(lost.server.Address) })
+	c.fill(5, 100)
+
+	first := c.leader()
+	c.eventually("another replica leads", func() bool {
+		_ = first.rep.TransferLeadership(testContext(t), nil)
+		return c.leader() != first
+	})
+	c.fill(5, 100)
+
+	c.addNode(1).start()
+	var desired []raft.Server
+	for _, n := range c.running() {
+		desired = append(desired, n.server)
+	}
+	c.reconcile(desired)
+	c.fill(5, 100)
+	c.ensureSame()
+	for _, n := range c.running() {
+		n.stop()
+	}
+}
+
 func TestReconcileNewIncarnation(t *testing.T) {
 	c := newCluster(t, 3)
 	c.fill(20, 100)

@@ -208,9 +208,11 @@ func TestAnswererLetsGo(t *testing.T) {
 			done := appendAsync(leader)
 			<-follower.Consumer()
 			within(t, "closing", func() { end(follower) })
-			if err := <-done; err == nil {
-				t.Error("the append was acknowledged")
-			}
+			within(t, "the append", func() {
+				if err := <-done; err == nil {
+					t.Error("the append was acknowledged")
+				}
+			})
 			if n := follower.t.Stats().QueuedBytes; n != 0 {
 				t.Errorf("%d bytes are still accounted for", n)
 			}

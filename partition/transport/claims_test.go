@@ -230,7 +230,7 @@ func TestAbsentClaimCounts(t *testing.T) {
 // A heartbeat to a broker that is gone leaves when it is back.
 func TestHeartbeatWaitsForABrokerThatIsAway(t *testing.T) {
 	f := newFleet(t)
-	a, b := f.start("1", often), f.start("2", often)
+	a, b := f.start("1", often, awaitsAbsent), f.start("2", often)
 	ga, gb := answering(f, a), answering(f, b)
 	talk(t, gb, "1")
 	talk(t, ga, "2")
@@ -262,7 +262,7 @@ func TestHeartbeatWaitsForABrokerThatIsAway(t *testing.T) {
 // raft sleeps longer after each append that has failed, up to 10 s. So a whole absence has to count as one failure.
 func TestFailedAppendWaitsForABrokerThatIsAway(t *testing.T) {
 	f := newFleet(t)
-	a, b := f.start("1", often), f.start("2", often)
+	a, b := f.start("1", often, awaitsAbsent), f.start("2", often)
 	ga, gb := answering(f, a), answering(f, b)
 	talk(t, gb, "1")
 	talk(t, ga, "2")
@@ -270,17 +270,49 @@ func TestFailedAppendWaitsForABrokerThatIsAway(t *testing.T) {
 	eventually(t, "broker 2 is gone", func() bool { return a.Gone("2") })
 	request, done := benchRequest(), make(chan error, 1)
 	go func() { done <- ga.AppendEntries("2", "2", request, &raft.AppendEntriesResponse{}) }()
-	eventually(t, "the append waits", func() bool {
-		a.evidenceMu.Lock()
-		defer a.evidenceMu.Unlock()
-		return a.evidence["2"].back != nil
-	})
+	eventually(t, "the append waits", func() bool { return isAwaited(a, "2") })
 	talk(t, answering(f, f.start("2", often)), "1")
 	within(t, "the append", func() {
 		if err := <-done; !errors.Is(err, ErrUnreachable) || request.Entries != nil {
 			t.Errorf("it has kept %d entries, and ended with: %v", len(request.Entries), err)
 		}
 	})
+}
+
+// isAwaited reports whether a request has begun to wait for a broker that is gone.
+func isAwaited(tr *Transport, peer raft.ServerAddress) bool {
+	tr.evidenceMu.Lock()
+	defer tr.evidenceMu.Unlock()
+	return tr.evidence[peer].back != nil
+}
+
+func TestFailedAppendEndsIfTheBrokerNeverReturns(t *testing.T) {
+	for name, c := range map[string]struct {
+		awayMax time.Duration
+		end     func(*Group)
+	}{
+		"the time passes":      {dialBackoffMax, func(*Group) {}},
+		"the group closes":     {unwaited, func(g *Group) { g.Close() }},
+		"the transport closes": {unwaited, func(g *Group) { g.t.Close() }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFleet(t)
+			a, b := f.start("1", often, func(cfg *Config) { cfg.AwayMax = c.awayMax }), f.start("2", often)
+			ga, gb := answering(f, a), answering(f, b)
+			talk(t, gb, "1")
+			talk(t, ga, "2")
+			b.Close()
+			eventually(t, "broker 2 is gone", func() bool { return a.Gone("2") })
+			done := appendAsync(ga)
+			eventually(t, "the append waits", func() bool { return isAwaited(a, "2") })
+			within(t, "the append", func() {
+				c.end(ga)
+				if err := <-done; !errors.Is(err, ErrUnreachable) {
+					t.Errorf("it ended with: %v", err)
+				}
+			})
+		})
+	}
 }
 
 // A candidate is made ready for a leader that hands over to it.

@@ -15,6 +15,7 @@ func TestMain(m *testing.M) { leaks.Main(m) }
 
 func threeBrokers(t testing.TB, change ...func(*Config)) (*fleet, []*Transport) {
 	f := newFleet(t)
+	change = append([]func(*Config){awaitsAbsent}, change...) // raft would sleep between its attempts instead
 	return f, []*Transport{f.start("1", change...), f.start("2", change...), f.start("3", change...)}
 }
 

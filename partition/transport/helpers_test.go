@@ -90,7 +90,7 @@ func (f *fleet) start(id raft.ServerAddress, change ...func(*Config)) *Transport
 		f.t.Fatal(err)
 	}
 	cfg := Config{Local: id, Listener: ln, Logger: quietLogger(), Resolve: f.resolve, Dial: f.dial(id),
-		AppendTimeout: unwaited, SnapshotTimeout: unwaited, WriteTimeout: unwaited, AwayMax: unwaited}
+		AppendTimeout: unwaited, SnapshotTimeout: unwaited, WriteTimeout: unwaited, AwayMax: time.Millisecond}
 	for _, c := range change {
 		c(&cfg)
 	}
@@ -104,6 +104,9 @@ func (f *fleet) start(id raft.ServerAddress, change ...func(*Config)) *Transport
 	f.t.Cleanup(func() { tr.Close() })
 	return tr
 }
+
+// awaitsAbsent makes requests wait for a broker that is gone. Without it, a test can close a peer and expect an error.
+func awaitsAbsent(c *Config) { c.AwayMax = unwaited }
 
 func (f *fleet) group(tr *Transport, id GroupID, opts GroupOptions) *Group {
 	f.t.Helper()
