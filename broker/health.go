@@ -148,7 +148,7 @@ func (b *Broker) handOverWhileAside() {
 
 // logHealth logs each kind of fault of this broker once, until the broker is healthy again.
 func (b *Broker) logHealth() {
-	logged, wasAside := map[health.Fault]bool{}, false
+	logged, wasAside, wasExpired := map[health.Fault]bool{}, false, false
 	for b.awaitHealth() {
 		v := b.healthView()
 		findings, aside := v.About(b.cfg.ID), v.Of(b.cfg.ID).Aside
@@ -164,7 +164,11 @@ func (b *Broker) logHealth() {
 		case !aside && wasAside:
 			b.log.Info("this broker is in service again")
 		}
-		wasAside = aside
+		expired := v.Of(b.cfg.ID).PermissionsExpired
+		if expired && !wasExpired {
+			b.log.Warn("this broker " + health.RefusalOfApplications)
+		}
+		wasAside, wasExpired = aside, expired
 		if len(findings) == 0 {
 			clear(logged)
 		}

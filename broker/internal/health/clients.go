@@ -16,6 +16,10 @@ const (
 	staleMax = presence.HolderTimeout
 )
 
+// RefusalOfApplications describes a broker whose permissions have expired.
+const RefusalOfApplications = "refuses all applications until it reaches a metadata quorum, because it may have " +
+	"missed the revocation of a user or an ACL"
+
 // Treatment is what a broker does with its clients. It is not sent to other brokers.
 type Treatment struct {
 	// Unready says that it fails its readiness check.
@@ -38,13 +42,13 @@ func (u *rule) permissionsExpired(o *observation) bool { return o.secured && u.c
 func (u *rule) treatClients(o *observation, r *Report) {
 	u.unable = lasted(u.unable, o.othersServeBetter(r))
 	catchingUp := r.Unavailable && !r.Fault.preventsService()
-	u.expired = u.permissionsExpired(o) || catchingUp && u.expired
-	r.Diverts = u.unable > ClientGrace || u.expired || catchingUp && u.last.Diverts
+	r.PermissionsExpired = u.permissionsExpired(o) || catchingUp && u.last.PermissionsExpired
+	r.Diverts = u.unable > ClientGrace || r.PermissionsExpired || catchingUp && u.last.Diverts
 	r.DropsWaiting = u.unable > ClientGrace && (r.Fault != CutOff || o.hearsOfMajority())
 	r.Holds = r.StoresNothing() || catchingUp && u.last.Holds
-	r.KeepsLeases = u.unable <= staleMax && !u.expired && !(catchingUp && u.last.EndsLeases())
+	r.KeepsLeases = u.unable <= staleMax && !r.PermissionsExpired && !(catchingUp && u.last.EndsLeases())
 	r.LeftBehind = len(o.failedLinks) > 0 && !o.relays && o.hearsOfMajority()
-	r.Closed = u.expired || r.Diverts && (r.StoresNothing() || !o.leads)
+	r.Closed = r.PermissionsExpired || r.Diverts && (r.StoresNothing() || !o.leads)
 	r.Refuses = r.Diverts || r.Aside && r.Fault > Recovering && !r.Fault.preventsService()
 	// When the whole network fails, all brokers are cut off, and a load balancer would have none left.
 	r.Unready = r.Aside && (r.Diverts || u.last.Unready || r.Fault != CutOff && r.Fault != Recovering)

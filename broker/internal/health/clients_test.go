@@ -1,6 +1,7 @@
 package health
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -120,10 +121,19 @@ func TestEvenSplitLimitsStalePermissions(t *testing.T) {
 					t.Fatalf("%s: %+v", when, r)
 				}
 			}
+			expectStatus := func(refuses bool) {
+				t.Helper()
+				cause := View{sick.own.Broker: &sick.own}.Cause(sick.own.Broker)
+				if strings.Contains(cause, "refuses all applications") != refuses {
+					t.Fatalf("the status says: %s", cause)
+				}
+			}
 			m.pass(staleMax)
 			expect("before the limit", false)
+			expectStatus(false)
 			m.pass(cutOffAfter + step)
 			expect("after the limit", c.secured)
+			expectStatus(c.secured)
 			if r := m.brokers[0].own; r.Refuses {
 				t.Fatalf("the half with most votes refuses clients: %+v", r)
 			}

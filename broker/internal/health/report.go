@@ -104,6 +104,8 @@ type Report struct {
 	Unavailable, Closed bool
 	// KeepsLeases says that it goes on renewing its leases while it is Unavailable.
 	KeepsLeases bool
+	// PermissionsExpired says that it is secured, and serves no application until its users and ACLs are current again.
+	PermissionsExpired bool
 	// LeftBehind says that a majority serves without it, and that it cannot call all of them. It is not sent.
 	LeftBehind bool
 	Treatment
@@ -155,6 +157,7 @@ func reportFields(f *calls.Fields, r *Report) {
 	calls.List(f, &r.PoorLinks, linkFields)
 	calls.List(f, &r.Troubles, linkFields)
 	calls.Bool(f, &r.Busy)
+	calls.Bool(f, &r.PermissionsExpired)
 }
 
 func linkFields(f *calls.Fields, l *Link) {

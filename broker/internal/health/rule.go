@@ -82,7 +82,6 @@ type rule struct {
 	hold        time.Duration // of the present or the last time aside
 	holdLeft    time.Duration
 	catchUpLeft time.Duration
-	expired     bool // permissionsExpired has held, and the metadata is not current yet
 }
 
 // lasted adds a step to the time for which a condition has held.

@@ -162,9 +162,12 @@ func (r *Report) describeFault() string {
 	case Manual:
 		return fmt.Sprintf("broker %d has the setting %s=true", r.Broker, metadata.SetAside)
 	case CutOff:
+		consequence := "its view of the cluster may be stale"
+		if r.PermissionsExpired {
+			consequence = "it " + RefusalOfApplications
+		}
 		ids := strings.ReplaceAll(strings.Trim(fmt.Sprint(r.Unreachable), "[]"), " ", ", ")
-		return fmt.Sprintf("broker %d cannot reach a majority of the brokers (%s), so its view of the cluster may be stale",
-			r.Broker, ids)
+		return fmt.Sprintf("broker %d cannot reach a majority of the brokers (%s), so %s", r.Broker, ids, consequence)
 	}
 	return ""
 }
