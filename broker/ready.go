@@ -42,6 +42,7 @@ func (b *Broker) becomeReady() {
 			return
 		}
 	}
+	b.records.ReserveProducerIDs(b.ctx)
 	b.warnOfListenerGaps()
 	b.setServing(true)
 	b.log.Info("ready", b.readyFields()...)

@@ -231,7 +231,10 @@ func TestSendByFeatureLevel(t *testing.T) {
 	}
 }
 
-// TestSendWithoutMetadataQuorum: the broker can get no producer ID, and sends without one.
+// producerIDsOfABroker is how many producer IDs a broker reserves at a time.
+const producerIDsOfABroker = 1000
+
+// TestSendWithoutMetadataQuorum: the broker has used up its producer IDs, can get no more, and sends without one.
 func TestSendWithoutMetadataQuorum(t *testing.T) {
 	t.Parallel()
 	c := brokertest.Start(t, brokertest.Options{})
@@ -242,6 +245,11 @@ func TestSendWithoutMetadataQuorum(t *testing.T) {
 	}
 	ctx, cancel := c.Context()
 	defer cancel()
+	for range producerIDsOfABroker {
+		if _, err := c.Broker(leader).InitProducer(ctx); err != nil {
+			t.Fatal(err)
+		}
+	}
 	sent, err := c.Broker(leader).SendMessages(ctx, "jobs", []api.Message{{Value: []byte("m")}})
 	if err != nil || sent[0].Err != nil {
 		t.Errorf("%+v, %v", sent, err)

@@ -5,6 +5,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -112,4 +113,30 @@ func TestProducerIDsOfTheBroker(t *testing.T) {
 			t.Errorf("aborting the broker's transaction: %v", err)
 		}
 	})
+}
+
+// No producer has started before the quorum is lost, so the broker has only the IDs that it reserved at its start.
+func TestProducersStartWithoutMetadataQuorum(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{})
+	c.CreateTopic("events", 1, 1)
+	leader := c.Leader("events", 0)
+	for _, id := range others(c, leader) {
+		c.Crash(id)
+	}
+	ctx, cancel := c.Context()
+	defer cancel()
+
+	kafka, err := kgo.NewClient(kgo.SeedBrokers(c.Broker(leader).KafkaAddr()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer kafka.Close()
+	stored, err := kafka.ProduceSync(ctx, &kgo.Record{Topic: "events", Value: []byte("Kafka")}).First()
+	if err != nil || stored.ProducerID < 0 {
+		t.Fatalf("the Kafka producer has stored %+v: %v", stored, err)
+	}
+	if _, err := pb.NewLogClient(c.Conn(leader)).InitProducer(ctx, &pb.InitProducerRequest{}); err != nil {
+		t.Errorf("the Go client gets no producer ID: %v", err)
+	}
 }

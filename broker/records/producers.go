@@ -68,6 +68,10 @@ func (l *Log) withBlock(ctx context.Context, use func(*producerIDs)) error {
 	return nil
 }
 
+// ReserveProducerIDs fetches this broker's first block of producer IDs, so that idempotent producers can still start
+// if the metadata group loses its quorum later. It waits for at most LeaderWait.
+func (l *Log) ReserveProducerIDs(ctx context.Context) { l.awaitProducerIDs(ctx) }
+
 // awaitProducerIDs reports whether a relay can get a producer ID without the metadata group. If there is none left, it
 // fetches a block in the background. Callers wait only for the first LeaderWait of that fetch, so a metadata group
 // without a quorum does not delay each of them.
