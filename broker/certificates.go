@@ -33,7 +33,8 @@ func (b *Broker) tlsNeeds() secure.Needs {
 }
 
 // tlsFindings is what the cluster's status says about this broker's TLS files. A refused file is a problem, which
-// stops a rolling restart, because a start would load it. A coming expiry is only a warning.
+// stops a rolling restart, because a start would load it. A coming expiry is only a warning. So is an unused
+// certificate, because a company's bundle may have one for good.
 func (b *Broker) tlsFindings() (problems, warnings []string) {
 	if b.security == nil {
 		return nil, nil
@@ -48,6 +49,11 @@ func (b *Broker) tlsFindings() (problems, warnings []string) {
 	}
 	for _, err := range b.security.Refused() {
 		add(!errors.Is(err, secure.ErrHost), "broker %d keeps its previous %.1000v", b.cfg.ID, err)
+	}
+	for _, file := range []string{secure.CAFile, secure.CertFile} {
+		if err := errors.Join(b.security.Unused(file)...); err != nil {
+			add(false, "broker %d cannot use a part of %s: %.1000s", b.cfg.ID, file, strings.ReplaceAll(err.Error(), "\n", "; "))
+		}
 	}
 	now := time.Now()
 	for _, e := range b.security.Expiries() {
@@ -87,9 +93,6 @@ func (b *Broker) tlsWarnings() []string {
 // logTLSFindings logs the findings that are not among the known ones, and returns all.
 func (b *Broker) logTLSFindings(known []string) []string {
 	all := slices.Concat(b.tlsFindings())
-	if n := b.security.IgnoredCAs(); n > 0 { // not in the status, because a company's bundle may have them for good
-		all = append(all, fmt.Sprintf("%d of the certificates in ca.crt cannot be parsed, and are ignored", n))
-	}
 	for _, line := range all {
 		if !slices.Contains(known, line) {
 			b.log.Warn("the TLS files need attention; a restart is not needed", "dir", b.cfg.TLSDir, "reason", line)

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -33,9 +32,8 @@ func LoadTLS(dir string) (*tls.Config, error) {
 	cfg := &tls.Config{MinVersion: tls.VersionTLS12}
 	ca, err := textfile.ReadFile(filepath.Join(dir, caFile), textfile.MaxBytes)
 	if err == nil {
-		cfg.RootCAs = x509.NewCertPool()
-		if !cfg.RootCAs.AppendCertsFromPEM(ca) {
-			return nil, fmt.Errorf("%s: there is no certificate in it", filepath.Join(dir, caFile))
+		if cfg.RootCAs, err = textfile.CertPool(ca); err != nil {
+			return nil, fmt.Errorf("%s: %w", filepath.Join(dir, caFile), err)
 		}
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err

@@ -5,11 +5,12 @@ import (
 	"crypto/ecdsa"
 	"crypto/rsa"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 // Needs is what others expect of a broker's files, besides a certificate that is valid under ca.crt.
@@ -150,11 +151,7 @@ func firstIssuerToExpire(chain []*x509.Certificate) *x509.Certificate {
 }
 
 // authorities returns the certificates in ca.crt.
-func (m *material) authorities() (all []*x509.Certificate) {
-	for block, rest := pem.Decode(m.bundle); block != nil; block, rest = pem.Decode(rest) {
-		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
-			all = append(all, cert)
-		}
-	}
+func (m *material) authorities() []*x509.Certificate {
+	all, _ := textfile.ParseCertificates(m.bundle)
 	return all
 }

@@ -24,7 +24,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -62,6 +61,7 @@ type Identity struct {
 type material struct {
 	bundle []byte // ca.crt
 	cas    *x509.CertPool
+	certs  []byte // tls.crt
 	cert   tls.Certificate
 	gossip [][]byte
 }
@@ -81,23 +81,25 @@ func Open(dir string, mode Mode) (*Identity, error) {
 // withPairOf returns the files of m with the certificate of another.
 func (m *material) withPairOf(o *material) *material {
 	mixed := *m
-	mixed.cert = o.cert
+	mixed.certs, mixed.cert = o.certs, o.cert
 	return &mixed
 }
 
-func (m *material) samePair(o *material) bool {
-	return slices.EqualFunc(m.cert.Certificate, o.cert.Certificate, bytes.Equal)
-}
+func (m *material) samePair(o *material) bool { return bytes.Equal(m.certs, o.certs) }
 
 func (m *material) sameTLS(o *material) bool { return bytes.Equal(m.bundle, o.bundle) && m.samePair(o) }
 
 // Expires is when the certificate in use ends.
 func (i *Identity) Expires() time.Time { return i.current.Load().cert.Leaf.NotAfter }
 
-// IgnoredCAs counts the certificates in ca.crt that are corrupt, or of a kind that Go does not support.
-func (i *Identity) IgnoredCAs() int {
+// IgnoredCAs counts the certificates in ca.crt that are corrupt, commented out, or of a kind that Go does not support.
+func (i *Identity) IgnoredCAs() int { return len(i.Unused(CAFile)) }
+
+// Unused has an error with the line for whatever looks like a certificate in CAFile or CertFile, and cannot be used.
+func (i *Identity) Unused(file string) []error {
 	m := i.current.Load()
-	return max(0, bytes.Count(m.bundle, []byte("BEGIN CERTIFICATE-"))-len(m.authorities()))
+	_, unused := textfile.ParseCertificates(map[string][]byte{CAFile: m.bundle, CertFile: m.certs}[file])
+	return unused
 }
 
 // Trusted are the authorities of this machine and that of the cluster.
@@ -106,7 +108,9 @@ func (i *Identity) Trusted() *x509.CertPool {
 	if err != nil {
 		pool = x509.NewCertPool()
 	}
-	pool.AppendCertsFromPEM(i.current.Load().bundle)
+	for _, ca := range i.current.Load().authorities() {
+		pool.AddCert(ca)
+	}
 	return pool
 }
 
@@ -131,10 +135,9 @@ func (m *material) readCAs(dir string) error {
 	if err != nil {
 		return err
 	}
-	cas := x509.NewCertPool()
-	found := cas.AppendCertsFromPEM(bundle)
-	if !found {
-		return fileError(dir, CAFile, errors.New("there is no certificate in it"))
+	cas, err := textfile.CertPool(bundle)
+	if err != nil {
+		return fileError(dir, CAFile, err)
 	}
 	m.bundle, m.cas = bundle, cas
 	return nil
@@ -146,11 +149,11 @@ func (m *material) readPair(dir string) error {
 	if err := cmp.Or(chainErr, keyErr); err != nil {
 		return err
 	}
-	cert, err := tls.X509KeyPair(chain, key)
+	cert, err := textfile.KeyPair(chain, key)
 	if err != nil {
 		return fileError(dir, CertFile, err)
 	}
-	m.cert = cert
+	m.certs, m.cert = chain, cert
 	return nil
 }
 

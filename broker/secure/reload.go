@@ -3,17 +3,16 @@ package secure
 import (
 	"bytes"
 	"crypto/x509"
-	"encoding/asn1"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 var (
-	errCorruptBlock = errors.New("it has a corrupt or cut-off PEM block, and lacks a CA that is in use")
-	errOtherGossip  = errors.New("it has none of the keys that the brokers use: restore the current key, " +
+	errOtherGossip = errors.New("it has none of the keys that the brokers use: restore the current key, " +
 		"and rotate it in steps")
 	errOtherCluster = errors.New("the CA and the gossip key both belong to another cluster")
 )
@@ -71,28 +70,17 @@ func (r *reload) read() {
 	r.refused[GossipFile] = r.next.readGossip(r.dir)
 }
 
-// checkBundle refuses a ca.crt that loses a CA through corruption. A whole certificate that cannot be parsed is none:
-// a company's bundle may have roots that Go does not support, and the file must still be able to remove a CA.
+// checkBundle does not replace an intact ca.crt with one that has a corrupt block and lacks one of its CAs. A root that
+// Go does not support, or one that is commented out, is not corrupt, so such a file can still remove a CA.
 func (r *reload) checkBundle() {
-	if corruptBlocks(r.next.bundle) <= corruptBlocks(r.old.bundle) {
-		return
-	}
-	kept := r.next.authorities()
+	isCorrupt := func(err error) bool { return errors.Is(err, textfile.ErrCorruptPEM) }
+	inUse, unusedBefore := textfile.ParseCertificates(r.old.bundle)
+	kept, unused := textfile.ParseCertificates(r.next.bundle)
 	isLost := func(ca *x509.Certificate) bool { return !slices.ContainsFunc(kept, ca.Equal) }
-	if slices.ContainsFunc(r.old.authorities(), isLost) {
-		r.refuseCAs(errCorruptBlock)
+	at := slices.IndexFunc(unused, isCorrupt)
+	if at >= 0 && !slices.ContainsFunc(unusedBefore, isCorrupt) && slices.ContainsFunc(inUse, isLost) {
+		r.refuseCAs(fmt.Errorf("%w, and a CA that is in use is missing", unused[at]))
 	}
-}
-
-// corruptBlocks counts the PEM blocks that begin, but do not hold a whole DER value.
-func corruptBlocks(bundle []byte) int {
-	corrupt := bytes.Count(append([]byte("\n"), bundle...), []byte("\n-----BEGIN"))
-	for block, rest := pem.Decode(bundle); block != nil; block, rest = pem.Decode(rest) {
-		if _, err := asn1.Unmarshal(block.Bytes, new(asn1.RawValue)); err == nil {
-			corrupt--
-		}
-	}
-	return corrupt
 }
 
 // refuseCAs, like refusePair, has no effect on a file that is in use already.
@@ -105,7 +93,7 @@ func (r *reload) refuseCAs(err error) {
 
 func (r *reload) refusePair(err error) {
 	if !r.next.samePair(r.old) {
-		r.next.cert = r.old.cert
+		r.next.certs, r.next.cert = r.old.certs, r.old.cert
 		r.refused[CertFile] = fileError(r.dir, CertFile, err)
 	}
 }

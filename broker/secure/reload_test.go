@@ -333,6 +333,7 @@ func TestUnusableBlockDoesNotKeepARemovedCA(t *testing.T) {
 		"a line is missing":        {old: own + removed, next: own + lineMissing, refused: true},
 		"the last line is cut":     {old: own + removed, next: own + removed[:len(removed)-8], refused: true},
 		"both files are cut off":   {old: own + removed + cutOff, next: own + cutOff},
+		"the first line is lost":   {old: own + removed, next: own + removed[28:], refused: true},
 		"the file is half-written": {old: own + removed, next: own + cutOff, refused: true},
 	} {
 		i := contents{CAFile: c.old}.and(pairOf(t, sign(t, ca))).open(t)
@@ -344,6 +345,30 @@ func TestUnusableBlockDoesNotKeepARemovedCA(t *testing.T) {
 		if !c.refused && i.IgnoredCAs() != 1 {
 			t.Errorf("%s: %d CAs are ignored, want 1", name, i.IgnoredCAs())
 		}
+	}
+}
+
+func TestPastedFilesAreUsedAndUnusedPartsAreNamed(t *testing.T) {
+	ca, clients := sign(t, nil, asCA), sign(t, nil, asCA)
+	own, pasted, pair := bundleOf(ca)[CAFile], bundleOf(clients)[CAFile], pairOf(t, sign(t, ca))
+	i := bundleOf(ca, clients).and(pair).open(t)
+	indent := func(text string) string { return "\ufeff  " + strings.ReplaceAll(text, "\n", "\r\n  ") }
+	files := contents{CAFile: "#" + pasted + own + indent(pasted), KeyFile: indent(pair[KeyFile]),
+		CertFile: pasted[28:] + indent(pair[CertFile])}
+	noError(t, files.reload(t, i))
+	for _, i := range []*Identity{i, files.open(t)} {
+		if got := i.current.Load().authorities(); len(got) != 2 || !got[1].Equal(clients.Certificate) {
+			t.Errorf("%d CAs are trusted", len(got))
+		}
+		for _, file := range []string{CAFile, CertFile} {
+			if got := i.Unused(file); len(got) != 1 || !strings.HasPrefix(got[0].Error(), "line 1: ") {
+				t.Errorf("unused in %s: %v", file, got)
+			}
+		}
+	}
+	noError(t, bundleOf(ca, clients).and(pair).reload(t, i))
+	if got := slices.Concat(i.Unused(CAFile), i.Unused(CertFile)); got != nil {
+		t.Errorf("after the correction: %v", got)
 	}
 }
 

@@ -123,6 +123,9 @@ func TestStatusOfTLSFiles(t *testing.T) {
 	s.must(err)
 	s.must(ca.IssueBroker(filepath.Join(s.dir, "brief"), "2", nil, 15*time.Minute)) // it is backdated by an hour
 	install("brief")
+	s.must(os.WriteFile(filepath.Join(s.dir, "fragment"), []byte("\n-----END CERTIFICATE-----\n"), 0o600))
+	s.join("broker-2/ca.crt", "fragment", "ca.crt")
+	s.await(check, cli.ExitOK, "warning: broker 2 cannot use a part of ca.crt: line 2: the PEM block is incomplete")
 	s.await(check, cli.ExitOK, "warning: broker 2: its certificate expires at")
 	s.pageHas(2, "/metrics", "flotilla_tls_refused_files 0", `flotilla_tls_certificate_renewal_due{role="broker"} 1`)
 	s.pageHas(1, "/", "broker 2: its certificate expires at")

@@ -110,5 +110,5 @@ func ReadKeyPair(certPath, keyPath string) (tls.Certificate, error) {
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	return tls.X509KeyPair(cert, key)
+	return KeyPair(cert, key)
 }

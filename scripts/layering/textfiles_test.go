@@ -20,6 +20,7 @@ var (
 	readsFile   = regexp.MustCompile(`\b(os\.ReadFile|tls\.LoadX509KeyPair)\(`)
 	opensFile   = regexp.MustCompile(`\bos\.Open\(`)
 	decodesFile = regexp.MustCompile(`\btextfile\.(Read|FirstLine|NewReader)\(`)
+	parsesPEM   = regexp.MustCompile(`\b(AppendCertsFromPEM|tls\.X509KeyPair|pem\.Decode)\(`)
 	testCode    = regexp.MustCompile(`_test\.go$|test/|/test(kit|data)/`)
 )
 
@@ -32,6 +33,9 @@ func TestTextFilesUseTheSharedReader(t *testing.T) {
 		source, err := fs.ReadFile(repository, name)
 		if readsFile.Match(source) || opensFile.Match(source) && !decodesFile.Match(source) {
 			t.Errorf("%s reads a file directly: use proto/textfile for text, or add the file to directReaders", name)
+		}
+		if parsesPEM.Match(source) {
+			t.Errorf("%s parses PEM directly: use proto/textfile", name)
 		}
 		return err
 	}

@@ -12,13 +12,13 @@ import (
 func TestValidate(t *testing.T) {
 	brokers := []string{"127.0.0.1:1"}
 	for want, c := range map[string]Config{
-		"at least one":       {},
-		"HOST:PORT":          {Brokers: []string{"kafka"}},
-		"TLS is off":         {Brokers: brokers, CA: "x"},
-		"no PEM":             {Brokers: brokers, TLS: true, CA: "x"},
-		"client certificate": {Brokers: brokers, TLS: true, Key: "secret"},
-		"needs a user":       {Brokers: brokers, Mechanism: "PLAIN", Password: "secret"},
-		"is not PLAIN":       {Brokers: brokers, Mechanism: "GSSAPI", User: "u", Password: "secret"},
+		"at least one":                {},
+		"HOST:PORT":                   {Brokers: []string{"kafka"}},
+		"TLS is off":                  {Brokers: brokers, CA: "x"},
+		"CA: there is no certificate": {Brokers: brokers, TLS: true, CA: "x"},
+		"client certificate":          {Brokers: brokers, TLS: true, Key: "secret"},
+		"needs a user":                {Brokers: brokers, Mechanism: "PLAIN", Password: "secret"},
+		"is not PLAIN":                {Brokers: brokers, Mechanism: "GSSAPI", User: "u", Password: "secret"},
 	} {
 		if err := c.Validate(); err == nil || !strings.Contains(err.Error(), want) ||
 			strings.Contains(err.Error(), "secret") {

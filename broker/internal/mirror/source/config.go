@@ -2,7 +2,6 @@ package source
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -13,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 // Config says how to reach a source cluster.
@@ -57,12 +58,13 @@ func (c Config) tls() (*tls.Config, error) {
 	}
 	out := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: c.ServerName, InsecureSkipVerify: c.InsecureSkipVerify}
 	if c.CA != "" {
-		if out.RootCAs = x509.NewCertPool(); !out.RootCAs.AppendCertsFromPEM([]byte(c.CA)) {
-			return nil, errors.New("the source's CA contains no PEM certificate")
+		var err error
+		if out.RootCAs, err = textfile.CertPool([]byte(c.CA)); err != nil {
+			return nil, fmt.Errorf("the source's CA: %w", err)
 		}
 	}
 	if c.Cert != "" || c.Key != "" {
-		pair, err := tls.X509KeyPair([]byte(c.Cert), []byte(c.Key))
+		pair, err := textfile.KeyPair([]byte(c.Cert), []byte(c.Key))
 		if err != nil {
 			return nil, fmt.Errorf("the client certificate for the source: %w", err)
 		}

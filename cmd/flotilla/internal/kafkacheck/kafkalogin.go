@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"regexp"
@@ -85,9 +84,8 @@ func kafkaTLS(set map[string]string) (*tls.Config, error) {
 		if err != nil {
 			return nil, err
 		}
-		cfg.RootCAs = x509.NewCertPool()
-		if !cfg.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("%s has no certificate", file)
+		if cfg.RootCAs, err = textfile.CertPool(pem); err != nil {
+			return nil, fmt.Errorf("%s: %w", file, err)
 		}
 	}
 	if set["ssl.keystore.location"] != "" {
@@ -95,7 +93,7 @@ func kafkaTLS(set map[string]string) (*tls.Config, error) {
 		if err != nil {
 			return nil, err
 		}
-		pair, err := tls.X509KeyPair(pem, pem)
+		pair, err := textfile.KeyPair(pem, pem)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", set["ssl.keystore.location"], err)
 		}

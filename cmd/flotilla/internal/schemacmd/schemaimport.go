@@ -2,7 +2,6 @@ package schemacmd
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +14,7 @@ import (
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/schemaimport"
+	"github.com/flotilla-log/flotilla/proto/textfile"
 )
 
 const schemaImportLong = `Copy a registry that serves Confluent's REST API: its IDs, versions, references, soft-deleted
@@ -100,12 +100,12 @@ func registrySource(a *cli.App, address string, flags *cli.MirrorSourceFlags) (*
 	}
 	config := &tls.Config{}
 	if files.CA != "" {
-		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM([]byte(files.CA)) {
-			return nil, cli.UsageErrorf("--source-ca contains no certificate")
+		if config.RootCAs, err = textfile.CertPool([]byte(files.CA)); err != nil {
+			return nil, cli.UsageErrorf("--source-ca: %w", err)
 		}
 	}
 	if files.Cert != "" || files.Key != "" {
-		pair, err := tls.X509KeyPair([]byte(files.Cert), []byte(files.Key))
+		pair, err := textfile.KeyPair([]byte(files.Cert), []byte(files.Key))
 		if err != nil {
 			return nil, cli.UsageErrorf("--source-cert and --source-key: %w", err)
 		}

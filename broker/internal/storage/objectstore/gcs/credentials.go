@@ -155,8 +155,8 @@ func (s *source) fetchThrough(ctx context.Context, transport http.RoundTripper, 
 	ctx = context.WithValue(ctx, oauth2.HTTPClient, &http.Client{Transport: transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }})
 	if c.Type == "service_account" {
-		config := jwt.Config{Email: c.ClientEmail, PrivateKey: []byte(c.PrivateKey), PrivateKeyID: c.PrivateKeyID,
-			Scopes: []string{s.scope}, TokenURL: cmp.Or(c.TokenURI, defaultTokenURL)}
+		config := jwt.Config{Email: c.ClientEmail, PrivateKey: textfile.NormalizePEM([]byte(c.PrivateKey)),
+			PrivateKeyID: c.PrivateKeyID, Scopes: []string{s.scope}, TokenURL: cmp.Or(c.TokenURI, defaultTokenURL)}
 		return config.TokenSource(ctx).Token()
 	}
 	federation, err := externalaccount.NewTokenSource(ctx, externalaccount.Config{

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -35,9 +34,8 @@ func NewTransport(o Options) (*Transport, error) {
 		if err != nil {
 			return nil, err
 		}
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("%s contains no PEM certificate", o.CAFile)
+		if config.RootCAs, err = textfile.CertPool(pem); err != nil {
+			return nil, fmt.Errorf("%s: %w", o.CAFile, err)
 		}
 	}
 	timeout := cmp.Or(o.StallTimeout, 30*time.Second)
