@@ -226,6 +226,7 @@ func (e *fetchEncoder) cut() {
 
 // topicName writes a topic's name or ID. Fetch and Produce both have the ID from version 13 on.
 func (e *fetchEncoder) topicName(name string, id [16]byte) {
+	name = clip(name)
 	switch {
 	case e.version >= 13:
 		e.b = append(e.b, id[:]...)

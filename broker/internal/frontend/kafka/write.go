@@ -142,7 +142,7 @@ func (a *answer) encode() [][]byte {
 	if s, ok := a.reply.(scattered); ok {
 		pieces = s.buffers(begin)
 	} else {
-		pieces = [][]byte{a.reply.AppendTo(begin)}
+		pieces = [][]byte{appendReply(begin, a.reply)}
 	}
 	size := 0
 	for _, p := range pieces {

@@ -3,6 +3,7 @@ package pubsub
 import (
 	"context"
 	"errors"
+	"strings"
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
@@ -33,30 +34,41 @@ var statusCodes = map[api.Code]codes.Code{
 	api.CodeClusterNotAuthorized:    codes.PermissionDenied,
 }
 
+// messageBytesMax bounds the text of an error, which may quote the request. gRPC sends it in a trailer, with up to
+// three bytes for each of its own, and most clients refuse trailers above 8 KiB.
+const messageBytesMax = 1000
+
 // toStatus makes the error that a client gets.
 func toStatus(err error) error {
 	if err == nil {
 		return nil
 	}
-	if _, ok := status.FromError(err); ok {
-		return err
+	st, isStatus := status.FromError(err)
+	out := st.Proto()
+	if !isStatus {
+		out.Code = int32(codeOf(err))
 	}
+	out.Message = strings.ToValidUTF8(out.Message[:min(len(out.Message), messageBytesMax)], "")
+	return status.ErrorProto(out)
+}
+
+func codeOf(err error) codes.Code {
 	switch {
 	case errors.Is(err, context.Canceled):
 		// A client that cancels its call reads no response. If one reads this, the broker canceled the work, as in a
 		// change of leader. SDKs do not retry a pull or an acknowledgement after Canceled.
-		return status.Error(codes.Unavailable, err.Error())
+		return codes.Unavailable
 	case errors.Is(err, context.DeadlineExceeded):
-		return status.Error(codes.DeadlineExceeded, err.Error())
+		return codes.DeadlineExceeded
 	}
 	code := api.CodeOf(err)
 	if c, ok := statusCodes[code]; ok {
-		return status.Error(c, err.Error())
+		return c
 	}
 	if code.Retriable() {
-		return status.Error(codes.Unavailable, err.Error())
+		return codes.Unavailable
 	}
-	return status.Error(codes.Internal, err.Error())
+	return codes.Internal
 }
 
 func invalid(format string, args ...any) error {

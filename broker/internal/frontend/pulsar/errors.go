@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
@@ -79,9 +80,15 @@ var codes = map[api.Code]wire.Code{
 	pulsar.CodeConflict:             wire.TransactionConflict,
 }
 
+// textOf clips an error that quotes a long request. Clients accept frames of only 10 KiB more than the largest message.
+func textOf(err error) string {
+	text := err.Error()
+	return strings.ToValidUTF8(text[:min(len(text), 8<<10)], "")
+}
+
 // failure returns the response that refuses a request.
 func failure(request any, id uint64, err error) any {
-	code, text := codeOf(err), err.Error()
+	code, text := codeOf(err), textOf(err)
 	switch r := request.(type) {
 	case *wire.Partitions:
 		return &wire.PartitionsResponse{RequestID: id, Failed: true, Code: &code, Message: text}

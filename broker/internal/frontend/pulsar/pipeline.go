@@ -334,7 +334,7 @@ func (w *pipeline) reject() {
 	if code == wire.NotAllowed { // the Java client ignores this error unless it names a batch's last message
 		sequence = max(sequence, e.send.HighestSequence)
 	}
-	w.conn.send(&wire.SendError{ProducerID: w.id, Sequence: sequence, Code: code, Message: e.invalid.Error()})
+	w.conn.send(&wire.SendError{ProducerID: w.id, Sequence: sequence, Code: code, Message: textOf(e.invalid)})
 }
 
 // rejection returns the code that refuses a client's entry, and whether the client is known to go on with the next one.

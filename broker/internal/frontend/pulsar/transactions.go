@@ -52,9 +52,9 @@ func coordinatorError(err error) (*wire.Code, string) {
 		return nil, ""
 	}
 	if transient(err) {
-		return new(wire.CoordinatorNotFound), err.Error()
+		return new(wire.CoordinatorNotFound), textOf(err)
 	}
-	return new(codeOf(err)), err.Error()
+	return new(codeOf(err)), textOf(err)
 }
 
 func txnResponse(request uint64, id pulsar.TransactionID, err error) wire.TxnResponse {

@@ -126,6 +126,7 @@ func (c *conn) receiptFrame(id string) []byte {
 
 func (c *conn) errorFrame(err error, receipt string) []byte {
 	text := strings.ReplaceAll(err.Error(), "\x00", "")
+	text = strings.ToValidUTF8(text[:min(len(text), 1000)], "") // it may quote a frame, and clients limit their frames too
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		text = "no frame or heartbeat arrived in time"
 	}

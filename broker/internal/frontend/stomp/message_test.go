@@ -1,7 +1,11 @@
 package stomp
 
 import (
+	"bufio"
+	"bytes"
+	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
@@ -24,4 +28,18 @@ func TestAnyRecordCanBeSentAgain(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestErrorThatQuotesALongHeaderCanBeRead(t *testing.T) {
+	c := conn{version: v12}
+	answer := c.errorFrame(invalidf("no %s", strings.Repeat("温:", headBytesMax/4)), "1")
+	d := decoder{in: bufio.NewReader(bytes.NewReader(answer)), version: v12, maxBody: headBytesMax,
+		hold: func(int) error { return nil }}
+	f, err := d.next()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if text := f.headers["message"]; !strings.HasPrefix(text, "no 温:") || !utf8.ValidString(text) {
+		t.Errorf("the message is %q", text)
+	}
 }
