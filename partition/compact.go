@@ -20,6 +20,9 @@ import (
 //
 // Only what no leader will take back, and no transaction may still abort, is compacted: whole sealed segments that a
 // checkpoint covers, below the last stable offset. The topic's table must have committed them too (table.go).
+//
+// The log's last record stays, even if it is a tombstone or has no key. Kafka always has it in the active segment, and
+// several of its clients cannot reach an end without a record.
 
 // Backlog is what compaction has to do in a replica.
 type Backlog struct {
@@ -67,7 +70,8 @@ func (r *Replica) Backlog() Backlog {
 	d := r.dirty(&s.Compaction, now)
 	horizon := r.horizon(&s.Compaction, now)
 	d.Compacts = true
-	d.Due = d.Due || r.log.Compaction().Tombstones < horizon || slices.ContainsFunc(r.spans(horizon), span.due)
+	tombstonesGo := r.log.Compaction().Tombstones < min(horizon, r.Offsets().Stable-1)
+	d.Due = d.Due || tombstonesGo || slices.ContainsFunc(r.spans(horizon), span.due)
 	return d.Backlog
 }
 
@@ -135,6 +139,7 @@ type compactor struct {
 	keys       *offsetMap
 	end        record.Offset // keys knows the newest record of each key from the dirty part up to here
 	removable  record.Offset // tombstones below it go
+	last       record.Offset // the last record that readers of committed records can get
 	reach      record.Offset // the pass removes nothing from here on
 	tombstones record.Offset // the first one that stays
 	counted    record.Offset // the records below it are in done
@@ -153,7 +158,7 @@ func (c *compactor) pass(ctx context.Context, memory int64) error {
 	now := c.r.believedNow() // after the settings: the clock may have been outvoted meanwhile
 	log, was := c.r.log, c.r.log.Compaction()
 	d := c.r.dirty(s, now)
-	c.removable = c.r.horizon(s, now)
+	c.removable, c.last = c.r.horizon(s, now), c.r.Offsets().Stable-1
 	c.keys, c.end = newOffsetMap(d.from, d.to, memory), max(d.from, was.Clean)
 	begin := c.end
 	if err := c.readKeys(ctx, d); err != nil {
@@ -338,6 +343,8 @@ func (c *compactor) stays(r *record.Record) bool {
 	switch {
 	case r.Offset >= c.end:
 		return true
+	case r.Offset == c.last && (r.Key == nil || r.Value == nil):
+		c.tombstones = min(c.tombstones, r.Offset) // so that a later pass comes back for it
 	case r.Key == nil, c.keys.superseded(r):
 		return false
 	case r.Value == nil && r.Offset < c.removable:

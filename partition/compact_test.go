@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -317,7 +318,7 @@ func (m *keyedModel) appendAndCompact() {
 	}
 }
 
-// finish compacts all there is, and expects that nothing is left but the newest records.
+// finish compacts all there is, and expects that nothing is left but the newest values and the last record.
 func (m *keyedModel) finish(clock *atomic.Int64) {
 	c := m.c
 	c.waitReplicated()
@@ -332,13 +333,13 @@ func (m *keyedModel) finish(clock *atomic.Int64) {
 	m.checkAll()
 	want := 0
 	for _, newest := range m.newest {
-		if m.records[newest].Value != nil {
+		if m.records[newest].Value != nil || int(newest) == len(m.records)-1 {
 			want++
 		}
 	}
 	for _, n := range c.nodes {
 		if got := len(records(c.t, n.rep)); got != want {
-			c.t.Errorf("%s holds %d records, and %d keys have a value", n.server.ID, got, want)
+			c.t.Errorf("%s holds %d records, want %d", n.server.ID, got, want)
 		}
 		if size, segments := n.rep.log.Size(), n.rep.log.Segments(); size > 16<<10 || len(segments) > 8 {
 			c.t.Errorf("%s has %d bytes in %d segments for %d records", n.server.ID, size, len(segments), want)
@@ -698,6 +699,45 @@ func TestIdlePartitionIsCompacted(t *testing.T) {
 	c.leader()
 	m.compactAll(n)
 	m.check(n)
+}
+
+// Some Kafka clients cannot reach the end of a log without its last record. That one goes once another follows.
+func TestCompactionKeepsTheLastRecord(t *testing.T) {
+	for name, last := range map[string]record.Record{"tombstone": {Key: []byte("k")}, "no key": {Value: []byte("v")}} {
+		t.Run(name, func(t *testing.T) {
+			var clock atomic.Int64
+			c := newCluster(t, 1, compacted(&clock))
+			m, n := newKeyedModel(c, 0), c.leader()
+			add := func(r record.Record) {
+				m.records = append(m.records, r)
+				c.mustAppend(recordtest.Batch(1, 0, recordtest.Keys(func(int) []byte { return r.Key }),
+					recordtest.Values(func(int) []byte { return r.Value })))
+			}
+			expect := func(want ...record.Offset) {
+				t.Helper()
+				for range 4 {
+					m.compactAll(n)
+					m.agree()
+					clock.Add(int64(11 * time.Minute))
+				}
+				c.eventually("no pass is due", func() bool {
+					m.compactAll(n)
+					return !n.rep.Backlog().Due
+				})
+				if got := offsetsBefore(t, n.rep, 10); !slices.Equal(got, want) {
+					t.Fatalf("the records %v are left, want %v", got, want)
+				}
+			}
+			settings := *n.rep.settings.Load()
+			n.rep.UpdateSettings(Settings{SegmentBytes: settings.SegmentBytes, RetentionAge: -1, RetentionBytes: -1})
+			add(record.Record{Key: []byte("other"), Value: []byte("v")})
+			add(last)
+			n.rep.UpdateSettings(settings)
+			expect(0, 1)
+			add(record.Record{Key: []byte("next"), Value: []byte("v")})
+			expect(0, 2)
+		})
+	}
 }
 
 // TestDamagedBatchEndsCompaction: a batch whose bytes were damaged before they were stored keeps its records, and the
