@@ -66,16 +66,17 @@ func (l *Log) CondenseCommands(
 		&rewriter{log: l, edit: edit, pace: func(n int) error { return pace(ctx, n) }, condenses: true, keepCommand: keep})
 }
 
-// CondensedEnd follows the last offset of the condensed segments. It is 0 if there are none.
+// CondensedEnd is the offset before which the log may have gaps, because it was compacted or condensed up to there. It
+// is 0 if it has none. A topic's settings do not tell this, because they may have changed.
 func (l *Log) CondensedEnd() record.Offset {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	for _, s := range slices.Backward(l.segs) {
 		if s.header.condensed() {
-			return s.next
+			return max(s.next, l.compaction.Clean)
 		}
 	}
-	return 0
+	return l.compaction.Clean
 }
 
 func (l *Log) rewrite(first, last Index, r *rewriter) (saved int64, err error) {

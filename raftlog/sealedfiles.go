@@ -17,7 +17,7 @@ type SealedFiles struct {
 	Between    [][]byte
 	Compaction Compaction
 	Segments   []SealedFile // oldest first; none: there is nothing to take over
-	Condensed  bool         // some of them may have gaps
+	Condensed  bool         // the log may have gaps (Log.CondensedEnd)
 }
 
 // SealedFile is a segment as it was when it was listed. Compaction may have replaced it since.
@@ -38,6 +38,7 @@ func (l *Log) SealedFiles() (out SealedFiles, err error) {
 	if len(ends) == 0 {
 		return SealedFiles{}, nil
 	}
+	out.Condensed = l.CondensedEnd() > 0
 	if begin > 0 {
 		out.Begin, err = l.checkpointFile(begin)
 	}
@@ -62,7 +63,6 @@ func (l *Log) listSealed() (out SealedFiles, begin Index, ends []Index) {
 			break
 		}
 		segments = append(segments, SealedFile{First: s.header.first, Salt: s.header.salt, Bytes: s.end})
-		out.Condensed = out.Condensed || s.header.condensed()
 		if l.hasCheckpoint(s.last) {
 			out.Segments, ends = segments, append(ends, s.last)
 		}

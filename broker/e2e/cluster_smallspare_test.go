@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/flotilla-log/flotilla/broker"
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/raftlog/vfs"
 )
@@ -21,7 +22,7 @@ func (smallDisk) FreeBytes(string) (int64, error) { return 256 << 10, nil }
 func TestRepairOfCompactedPartitionLeavesSmallSpare(t *testing.T) {
 	t.Parallel()
 	c := brokertest.Start(t, brokertest.Options{Tune: func(cfg *broker.Config) {
-		cfg.DiskReserve, cfg.ReplaceAfter = 64<<10, time.Second
+		cfg.DiskReserve, cfg.ReplaceAfter, cfg.Compaction.Every = 64<<10, time.Second, 20*time.Millisecond
 		if cfg.ID == 4 {
 			cfg.Seams.PartitionFS = smallDisk{cfg.Seams.PartitionFS}
 		}
@@ -34,6 +35,14 @@ func TestRepairOfCompactedPartitionLeavesSmallSpare(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	c.Eventually("the replicas are compacted", func() error {
+		for _, id := range c.Running() {
+			if s, _ := c.Broker(id).LocalReplica(api.TopicPartition{Topic: "t"}); s.Clean == 0 {
+				return fmt.Errorf("that of broker %d is not", id)
+			}
+		}
+		return nil
+	})
 	c.Add(4)
 	c.Stop(3)
 	c.Eventually("the repair has chosen the only spare", func() error {

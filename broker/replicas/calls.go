@@ -123,6 +123,7 @@ func statusFields(f *calls.Fields, s *Status) {
 	copy(s.Gaps[:], gaps)
 	calls.Uint(f, &s.AppliedIndex)
 	calls.Int(f, &s.CondensedEnd)
+	s.CondensedEnd = max(s.CondensedEnd, s.Clean) // older releases leave compaction out
 }
 
 func (m *Manager) onStatus(_ context.Context, names []Name) ([]Status, error) {

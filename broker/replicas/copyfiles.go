@@ -16,7 +16,6 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/partition/transport"
-	"github.com/flotilla-log/flotilla/proto/feature"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
 
@@ -24,9 +23,10 @@ import (
 // replica opens them as if it had been away since the newest of them was sealed, and gets the rest by replication. If
 // anything fails, it gets more by replication, at worst everything.
 //
-// Compaction and the removal of settled records leave gaps, which replication cannot bring. So there a copy that fails
-// begins anew, and the leader does not rewrite the partition while it is copied. A replica that still meets a gap
-// counts as corrupt, and another one takes its place.
+// Compaction and the removal of settled records leave gaps, which replication cannot bring. Only the leader's log
+// knows whether it may have any, so a new replica waits for its answer. If it may, a copy that fails begins anew. The
+// leader does not rewrite the partition while it is copied. A replica that still meets a gap counts as corrupt, and
+// another one takes its place.
 
 const (
 	// pieceBytes are read of a segment at a time. Other calls between the two brokers wait for a piece to pass.
@@ -39,7 +39,7 @@ const (
 
 var (
 	// errCopyAgain keeps a new replica closed, until the next try.
-	errCopyAgain = errors.New("the segment files of a log that may have gaps must be copied from the leader")
+	errCopyAgain = errors.New("the segment files must first be copied from the leader")
 	// errBeingCopied ends a pass of compaction, which would replace the files.
 	errBeingCopied = errors.New("a new replica is copying segment files")
 	errNoSource    = errors.New("no other broker is known to lead the partition")
@@ -76,6 +76,7 @@ func sealedFilesFields(f *calls.Fields, s *raftlog.SealedFiles) {
 	calls.List(f, &s.Segments, sealedFileFields)
 	calls.List(f, &s.Between, calls.Bytes)
 	calls.Bool(f, &s.Condensed)
+	s.Condensed = s.Condensed || s.Compaction.Clean > 0 // older releases leave compaction out
 }
 
 // onFiles lists what there is once the replica that asks is a member of the group. From then on tombstones stay until
@@ -153,18 +154,13 @@ func (h *Replica) copyFiles() error {
 		return err
 	}
 	files, err := h.listFiles(p.Leader)
-	compacts := topic.Kind != metadata.KindCoordinator && h.settingsOf(topic).Compaction.Enabled
-	mayHaveGaps := h.m.mayCondense() && (compacts || files.Compaction.Clean > 0) || files.Condensed
-	if err != nil && h.m.cfg.Metadata.Level() >= feature.SettledGaps { // only the leader knows whether a queue has any
-		mayHaveGaps = mayHaveGaps || topic.Kind != metadata.KindCoordinator && h.settingsOf(topic).KeepUnsettled
-	}
-	if !mayHaveGaps {
-		return h.copySome(p.Leader, files, err, path)
-	}
-	if err != nil {
+	switch {
+	case err != nil && topic.Kind != metadata.KindCoordinator && h.m.mayCondense():
 		return fmt.Errorf("%w: %w", errCopyAgain, err)
+	case err == nil && files.Condensed:
+		return h.copyAll(p.Leader, files, path)
 	}
-	return h.copyAll(p.Leader, files, path)
+	return h.copySome(p.Leader, files, err, path)
 }
 
 func (h *Replica) listFiles(leader api.BrokerID) (raftlog.SealedFiles, error) {

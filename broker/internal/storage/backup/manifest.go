@@ -83,7 +83,7 @@ type partitionLog struct {
 
 	// These are set only while a backup is created.
 	spooled   lists
-	condensed bool // the replica has segments with gaps
+	condensed bool // the replica's log may have gaps
 }
 
 // extent is a part of an object: a range of the log, or other bytes with their checksum.

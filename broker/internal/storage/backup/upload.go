@@ -107,7 +107,7 @@ func (u *uploader) uploadLog(p *source, known *partitionLog, tiered *section) (l
 		}
 	}
 	// onDisk has the tiered objects that can be among Ranges.
-	onDisk := &partitionLog{Compaction: l.Compaction, condensed: p.replica.CondensedEnd() > 0}
+	onDisk := &partitionLog{condensed: p.replica.CondensedEnd() > 0}
 	l.Lost, err = u.listTiered(p, func(x extent) error {
 		if x.Info.FirstIndex > p.pin.Start {
 			onDisk.Tiered = append(onDisk.Tiered, x)
@@ -159,7 +159,7 @@ func (p *source) continues(stored []extent) bool {
 // fit: an older range could hold a record whose tombstone has since been removed from a later segment. The same
 // holds once settled records were removed, because replicas have different gaps, and a range cannot begin inside one.
 func candidates(l, known *partitionLog, saltAt func(raftlog.Index) uint64) (out []extent) {
-	compacted := l.Compaction.Clean > 0 || l.condensed
+	compacted := l.condensed
 	if !compacted {
 		out = slices.DeleteFunc(slices.Clone(l.Tiered), func(x extent) bool { return !x.isRange() })
 	}

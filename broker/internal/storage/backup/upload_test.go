@@ -53,7 +53,7 @@ func TestSmallRangesAreMerged(t *testing.T) {
 
 func TestCompactedRangesNeedTheSameSalt(t *testing.T) {
 	known := &partitionLog{Ranges: []extent{rangeOf(1, 5, 7), rangeOf(6, 9, 8)}}
-	l := &partitionLog{Compaction: raftlog.Compaction{Clean: 3}, Tiered: []extent{rangeOf(1, 5, 0)}}
+	l := &partitionLog{condensed: true, Tiered: []extent{rangeOf(1, 5, 0)}}
 	if got := candidates(l, known, func(raftlog.Index) uint64 { return 8 }); len(got) != 1 || got[0] != known.Ranges[1] {
 		t.Errorf("%+v", got)
 	}

@@ -40,7 +40,7 @@ func (v *view) settleFromStart(hasRecords func(*metadata.Topic, []record.Offset)
 func reachBack(logs []replicas.Status, start []record.Offset, compacts bool) bool {
 	for i, log := range logs {
 		first := offsetAt(start, i)
-		if max(log.LogStart, log.Clean, log.CondensedEnd) > first || compacts && log.HighWatermark > first {
+		if max(log.LogStart, log.CondensedEnd) > first || compacts && log.HighWatermark > first {
 			return false
 		}
 	}

@@ -43,9 +43,9 @@ func TestAReplacementHasTheStartOfTheOriginal(t *testing.T) {
 
 func TestLogsReachBackToAStart(t *testing.T) {
 	for _, c := range []struct {
-		logStart, clean, end record.Offset
-		start                []record.Offset
-		compacts, want       bool
+		logStart, gaps, end record.Offset
+		start               []record.Offset
+		compacts, want      bool
 	}{
 		{0, 0, 9, nil, false, true},
 		{1, 0, 9, nil, false, false},
@@ -56,7 +56,7 @@ func TestLogsReachBackToAStart(t *testing.T) {
 		{0, 0, 5, []record.Offset{5}, true, true},
 	} {
 		var log replicas.Status
-		log.LogStart, log.Clean, log.HighWatermark = c.logStart, c.clean, c.end
+		log.LogStart, log.CondensedEnd, log.HighWatermark = c.logStart, c.gaps, c.end
 		if got := reachBack([]replicas.Status{log}, c.start, c.compacts); got != c.want {
 			t.Errorf("%+v: got %v", c, got)
 		}
