@@ -69,3 +69,11 @@ func (r *Replica) ProposeUpkeep(ctx context.Context, cmd []byte) (any, error) {
 	}
 	return r.propose(ctx, submission{data: cmd, upkeep: true})
 }
+
+// SparseHolder is a Holder that can list the records that it needs.
+//
+// Deprecated: Use [Holder]. All records stay from the first held one on.
+type SparseHolder interface {
+	Holder
+	ListHeld(needs *Needs)
+}

@@ -1,8 +1,8 @@
 package partition
 
-// Retention trims the start of a log, and stops at the first unsettled record. Expiry removes the settled records that
-// retention has released behind it. It condenses sealed segments as compaction does, so the survivors keep their
-// offsets and indexes. Delivery counts and locks are in the Machine's state, which expiry does not touch.
+// Retention trims the start of a log, and stops at the first unsettled record. In a queue, expiry removes the settled
+// records that retention has released behind it. It condenses sealed segments as compaction does, so the survivors keep
+// their offsets and indexes. Delivery counts and locks are in the Machine's state, which expiry does not touch.
 //
 // Each replica expires its own log. Nothing is replicated, and only the segments are stored. For each span it does
 // this, in order:
@@ -23,6 +23,9 @@ package partition
 //  3. A checkpoint covers a gap, so no replica replays one. Machine commands therefore go too, unless the Machine
 //     reads them again.
 //  4. Transaction markers stay, because an aborted record may stay in another segment.
+//  5. A segment stays whole if any of its records has a key. Otherwise an older value could become the key's latest,
+//     for a client, a mirror or a setting that this replica knows nothing of.
+//  6. The log's last record stays. Several Kafka clients cannot reach an end that is a gap.
 //
 // A crash leaves the old segments or the new one (raftlog.Log.Condense). The sync in step 4 ensures that the replica
 // still has the entries which settled the removed records. After a restart, it looks at each condensed segment once.
@@ -35,7 +38,6 @@ package partition
 //
 //   - A mirror or a demoted source, because the other cluster decides what is needed.
 //   - One with tiered storage, whose objects cannot be rewritten.
-//   - One with compaction or a key index, in which an older value of a key would become the latest.
 //   - One with flush=os, because a majority could lose the entries of a gap, and could not get them again.
 
 import (
@@ -65,6 +67,9 @@ const (
 // ErrNotExpired ends a pass of expiry when the settings or the other members cannot be confirmed. Try again later.
 var ErrNotExpired = errors.New("the settings or the other replicas cannot be confirmed")
 
+// errKeyed ends the rewriting of a span.
+var errKeyed = errors.New("a record has a key")
+
 // MemberProgress is how far one member of a group is.
 type MemberProgress struct{ Applied, Last raftlog.Index }
 
@@ -76,8 +81,9 @@ type Expiry struct {
 	// MemoryBytes bounds the list of needed records.
 	MemoryBytes int64
 
-	kept   map[raftlog.Index]int64 // the records that a condensed segment had left, by its first index
-	paused time.Time               // no pass begins before
+	// kept has the records that a pass has left in a segment, by its first index. It has 0 if no more of them can go.
+	kept   map[raftlog.Index]int64
+	paused time.Time // no pass begins before
 }
 
 // MayExpire reports whether retention has released a whole segment behind the oldest needed record. It only looks at
@@ -104,11 +110,10 @@ func (r *Replica) ExpiryBacklog() int64 {
 // released is the offset before which expiry may remove settled records. It is 0 in a log without expiry.
 func (r *Replica) released(s *Settings) record.Offset {
 	_, sparse := r.cfg.Machine.(SparseKeeper)
-	if !sparse || r.broken() != nil || r.ReadOnly() {
+	if !sparse || !s.KeepUnsettled || r.broken() != nil || r.ReadOnly() {
 		return 0
 	}
-	tiered, keyed := s.Tiering.Enabled || r.hasArchived(), s.Compaction.Enabled || s.KeyIndex
-	if tiered || keyed || s.Flush == raftlog.DurabilityOS {
+	if s.Tiering.Enabled || r.hasArchived() || s.Flush == raftlog.DurabilityOS {
 		return 0
 	}
 	return min(retainedFrom(r.log.Segments(), s, r.believedNow()), r.Offsets().Stable, r.HeldForTable())
@@ -210,7 +215,7 @@ func (e *Expiry) plan(s *Settings, released record.Offset, after, upTo raftlog.I
 		return expiryPlan{}, nil
 	}
 	segments := r.log.Segments() // first: the Machine has applied all that their checkpoints cover
-	needs, err := r.needsBefore(released, s, k, e.MemoryBytes)
+	needs, err := r.needsBefore(released, k, e.MemoryBytes)
 	if err != nil {
 		return expiryPlan{}, err
 	}
@@ -239,6 +244,10 @@ func (e *Expiry) condense(ctx context.Context, c *compactor, p expiryPlan) error
 		return out, err
 	}
 	saved, err := r.log.CondenseCommands(ctx, p.first.FirstIndex, p.last.FirstIndex, edit, p.keep, c.step)
+	if errors.Is(err, errKeyed) {
+		e.kept[p.last.FirstIndex] = 0
+		return nil
+	}
 	if err != nil && r.log.FirstOffset() > p.first.BaseOffset {
 		return nil // a trim was faster
 	}
@@ -251,29 +260,22 @@ func (e *Expiry) condense(ctx context.Context, c *compactor, p expiryPlan) error
 	return nil
 }
 
-// keepNeeded returns a batch without the records that are not needed.
+// keepNeeded returns a batch without the records that are not needed, or errKeyed.
 func (r *Replica) keepNeeded(batch []byte, h record.Header, needs *Needs) ([]byte, error) {
-	needed := needs.count(h.BaseOffset, h.Next())
-	switch {
-	case h.Count == 0:
-		return batch, nil
-	case needed == 0:
-		return record.BuildEmpty(h.BaseOffset, h.Next(), h.LeaderEpoch), nil
-	case needed == int64(h.Next()-h.BaseOffset):
-		return batch, nil
-	}
 	var keptUntil record.Offset
-	out, _, err := record.Filter(batch, r.cfg.Limits.StateBytes, func(rec *record.Record) bool {
+	keyed := false
+	out, left, err := record.Filter(batch, r.cfg.Limits.StateBytes, func(rec *record.Record) bool {
+		keyed = keyed || rec.Key != nil
 		if end := min(needs.groupEnd(rec), h.Next()); needs.count(rec.Offset, end) > 0 {
 			keptUntil = max(keptUntil, end)
 		}
 		return rec.Offset < keptUntil
 	})
-	if err == nil && len(out) >= len(batch) { // the producer may have compressed it better
+	switch {
+	case keyed:
+		return nil, errKeyed
+	case left > 0 && len(out) >= len(batch): // the producer may have compressed it better
 		return batch, nil
 	}
 	return out, err
 }
-
-// CondensedEnd follows the last offset of the condensed segments, which may lack records. It is 0 if there are none.
-func (r *Replica) CondensedEnd() record.Offset { return r.log.CondensedEnd() }

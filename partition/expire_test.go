@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -83,6 +84,11 @@ func (m *pinMachine) ListUnsettled(_ *Replica, needs *Needs) error {
 
 func (m *pinMachine) Rereads(cmd []byte) bool { return cmd[0] == pageCommand }
 
+// pinHolder also holds its first pin, as a Pulsar subscription does.
+type pinHolder struct{ *pinMachine }
+
+func (m pinHolder) Held() (record.Offset, bool) { return m.Unsettled(), true }
+
 const pinSegmentBytes, pinRetentionBytes = 16 << 10, 16 << 10
 
 func withPins(cfg *Config) {
@@ -118,13 +124,17 @@ func (c *cluster) askMember(_ context.Context, server raft.Server) (MemberProgre
 	return MemberProgress{}, errors.New("the member is down")
 }
 
-// expire makes a pass when the replica's sealed segments have their checkpoints.
-func (n *node) expire(ctx context.Context) (Compacted, error) {
+func (n *node) awaitCheckpoints() {
 	n.c.eventually("the last sealed segment has a checkpoint", func() bool {
 		n.rep.keeper.work.wakeUp()
 		sealed := slices.DeleteFunc(n.rep.log.Segments(), func(s raftlog.SegmentInfo) bool { return !s.Sealed })
 		return len(sealed) == 0 || sealed[len(sealed)-1].Checkpointed
 	})
+}
+
+// expire makes a pass when the replica's sealed segments have their checkpoints.
+func (n *node) expire(ctx context.Context) (Compacted, error) {
+	n.awaitCheckpoints()
 	return (&Expiry{Replica: n.rep, Ask: n.c.askMember, MemoryBytes: 1 << 20}).Run(ctx, noPace)
 }
 
@@ -255,7 +265,8 @@ func TestExpiryKeepsEverything(t *testing.T) {
 	for name, change := range map[string]func(*Config){
 		"retention was raised": current(func(s *Settings) bool { s.RetentionBytes = -1; return true }),
 		"unknown settings":     current(func(*Settings) bool { return false }),
-		"key index":            current(func(s *Settings) bool { s.KeyIndex = true; return true }),
+		"no queue any more":    current(func(s *Settings) bool { s.KeepUnsettled = false; return true }),
+		"a holder":             func(cfg *Config) { cfg.Machine = pinHolder{cfg.Machine.(*pinMachine)} },
 		"tiering":              current(func(s *Settings) bool { s.Tiering.Enabled = true; return true }),
 		"flush=os":             func(cfg *Config) { cfg.Settings.Flush = raftlog.DurabilityOS },
 		"table":                func(cfg *Config) { cfg.TableHold = func() (TableHold, bool) { return TableHold{}, true } },
@@ -271,6 +282,52 @@ func TestExpiryKeepsEverything(t *testing.T) {
 				t.Errorf("%d records of 240 are left", n)
 			}
 		})
+	}
+}
+
+// The old value of a key is unsettled, and its later value and its deletion are settled.
+func TestExpiryKeepsSegmentsWithKeys(t *testing.T) {
+	c := newCluster(t, 1, withPins)
+	c.command(pinCommand, 0)
+	var want []record.Offset
+	for _, value := range [][]byte{[]byte("old"), []byte("new"), nil} {
+		res := c.mustAppend(recordtest.Batch(1, 0, recordtest.Keys(func(int) []byte { return []byte("key") }),
+			recordtest.Values(func(int) []byte { return value })))
+		want = append(want, res.BaseOffset)
+		c.pass(60)
+	}
+	n := c.leader()
+	n.awaitCheckpoints()
+	e := &Expiry{Replica: n.rep, MemoryBytes: 1 << 20}
+	if done, err := e.Run(t.Context(), noPace); err != nil || done.Records < 300 {
+		t.Fatalf("the segments without keys have lost %d records: %v", done.Records, err)
+	}
+	var got []record.Offset
+	for _, rec := range records(t, n.rep) {
+		if rec.Key != nil {
+			got = append(got, rec.Offset)
+		}
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the key has the records %v, want %v", got, want)
+	}
+	if p, err := e.plan(n.rep.settings.Load(), n.rep.CondensedEnd(), 0, math.MaxUint64); err != nil || p.due {
+		t.Errorf("the segment from offset %d on would be read again: %v", p.last.BaseOffset, err)
+	}
+}
+
+func TestExpiryKeepsTheLastRecord(t *testing.T) {
+	c := newCluster(t, 1, withPins, func(cfg *Config) { cfg.Settings.RetentionBytes = 1 })
+	c.command(pinCommand, 0)
+	n := c.leader()
+	for _, last := range []record.Offset{239, 479} {
+		c.pass(60)
+		n.rep.roll()
+		c.command(unpinCommand, -1) // it is the byte that retention keeps
+		n.mustExpire()
+		if got := offsetsBefore(t, n.rep, last+1); !slices.Equal(got, []record.Offset{0, last}) {
+			t.Fatalf("the records %v are left, want 0 and %d", got, last)
+		}
 	}
 }
 
@@ -302,7 +359,6 @@ func TestExpiryKeepsAbortedRecordsHidden(t *testing.T) {
 	}
 }
 
-// A queue that is settled in order is left to the trim.
 // The backlog sets the rate of a pass. Without it, a busy queue would fill the disk faster than the passes free it.
 func TestExpiryBacklog(t *testing.T) {
 	c := newCluster(t, 1, withPins)
@@ -340,6 +396,7 @@ func TestExpiryKeepsGroupsWhole(t *testing.T) {
 	}
 }
 
+// A queue that is settled in order is left to the trim.
 func TestExpiryPlansNothingForABacklog(t *testing.T) {
 	var segments []raftlog.SegmentInfo
 	for i := range 10 {

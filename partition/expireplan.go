@@ -34,7 +34,7 @@ func expirable(segments []raftlog.SegmentInfo, needs *Needs, upTo raftlog.Index)
 func keptIn(segments []raftlog.SegmentInfo, kept map[raftlog.Index]int64) map[raftlog.Index]int64 {
 	out := map[raftlog.Index]int64{}
 	for _, seg := range segments {
-		if records, ok := kept[seg.FirstIndex]; ok && seg.Condensed {
+		if records, ok := kept[seg.FirstIndex]; ok {
 			out[seg.FirstIndex] = records
 		}
 	}
@@ -51,8 +51,8 @@ func findExpired(
 		if !known {
 			records = int64(seg.NextOffset - seg.BaseOffset)
 		}
-		emptied := seg.Condensed && records == 0
-		return !emptied && needs.count(seg.BaseOffset, seg.NextOffset) <= records/2
+		finished := known && records == 0
+		return !finished && needs.count(seg.BaseOffset, seg.NextOffset) <= records/2
 	}
 	condensed := func(seg raftlog.SegmentInfo) bool { return seg.Condensed }
 	blocked := len(segments) > 1 && slices.ContainsFunc(segments[1:], halfSettled)

@@ -2,7 +2,6 @@ package partition
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"sort"
 	"strconv"
@@ -17,13 +16,6 @@ type SparseKeeper interface {
 	ListUnsettled(r *Replica, needs *Needs) error
 	// Rereads reports whether the machine may read a command from the log again after it has applied it.
 	Rereads(command []byte) bool
-}
-
-// SparseHolder is a Holder that can list the records that it needs.
-type SparseHolder interface {
-	Holder
-	// ListHeld adds the records to needs. It may be called from any goroutine.
-	ListHeld(needs *Needs)
 }
 
 // Needs is a set of offsets whose records must stay. It has some ranges, and all offsets from its Tail on. If it would
@@ -64,11 +56,8 @@ func (n *Needs) groupEnd(r *record.Record) record.Offset {
 	return r.Offset + record.Offset(max(size, 1))
 }
 
-// Keep adds the offsets from one up to another. The largest offset stands for no end.
+// Keep adds the offsets from one up to another.
 func (n *Needs) Keep(from, to record.Offset) {
-	if to == math.MaxInt64 {
-		n.KeepFrom(from)
-	}
 	if from >= min(to, n.tail) {
 		return
 	}
@@ -117,21 +106,15 @@ func (n *Needs) count(from, to record.Offset) int64 {
 	return int64(count)
 }
 
-// needsBefore asks the Machine which records before an offset it needs. Like firstNeeded, it asks a Keeper only if the
-// settings say so.
-func (r *Replica) needsBefore(before record.Offset, s *Settings, k SparseKeeper, memory int64) (*Needs, error) {
-	needs := NewNeeds(before, memory)
-	switch h := r.cfg.Machine.(type) {
-	case SparseHolder:
-		h.ListHeld(needs)
-	case Holder:
-		needs.KeepFrom(r.firstNeeded(&Settings{}))
+// needsBefore returns the records that must stay: all from an offset on, all from a Holder's first one on, the
+// unsettled ones, and the last one that readers of committed records can get.
+func (r *Replica) needsBefore(before record.Offset, k SparseKeeper, memory int64) (*Needs, error) {
+	needs := NewNeeds(min(before, r.firstNeeded(&Settings{})), memory)
+	if err := k.ListUnsettled(r, needs); err != nil {
+		return nil, err
 	}
-	if s.KeepUnsettled {
-		if err := k.ListUnsettled(r, needs); err != nil {
-			return nil, err
-		}
-	}
+	end := r.Offsets().Stable
+	needs.Keep(end-1, end)
 	needs.normalize()
 	return needs, nil
 }

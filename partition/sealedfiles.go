@@ -1,6 +1,12 @@
 package partition
 
-import "github.com/flotilla-log/flotilla/raftlog"
+import (
+	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/raftlog"
+)
+
+// CondensedEnd is the offset before which the log may have gaps; see raftlog.Log.CondensedEnd.
+func (r *Replica) CondensedEnd() record.Offset { return r.log.CondensedEnd() }
 
 // SealedFiles lists the files that a new replica can take over; see raftlog.Log.SealedFiles.
 func (r *Replica) SealedFiles() (raftlog.SealedFiles, error) { return r.log.SealedFiles() }

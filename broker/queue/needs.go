@@ -11,10 +11,7 @@ import (
 // This file tells the partition which single records the groups need, so that the others can go behind an old message.
 // partition/expire.go has the design.
 
-var (
-	_ partition.SparseKeeper = (*joined)(nil)
-	_ partition.SparseHolder = (*joined)(nil)
-)
+var _ partition.SparseKeeper = (*joined)(nil)
 
 // needList is what the machine uses of partition.Needs.
 type needList interface {
@@ -23,8 +20,10 @@ type needList interface {
 	Tail() record.Offset
 }
 
-// ListUnsettled implements partition.SparseKeeper. It covers the same groups as Unsettled.
+// ListUnsettled implements partition.SparseKeeper. It covers the same groups as Unsettled. The batch of a Pulsar
+// producer stays whole, because its first record has the schema and the producer of all.
 func (m *Machine) ListUnsettled(r *partition.Replica, needs *partition.Needs) error {
+	needs.KeepGroupsWhole(properties.PulsarBatch)
 	return m.listUnsettled(r, needs)
 }
 
@@ -87,24 +86,4 @@ func (m *Machine) Rereads(command []byte) bool {
 // Rereads implements partition.SparseKeeper. A companion has all its state in its checkpoint.
 func (j *joined) Rereads(command []byte) bool {
 	return command[0]&0xF0 != CompanionCommands && j.Machine.Rereads(command)
-}
-
-// heldLister is a Companion that can list the ranges of offsets that it holds.
-type heldLister interface {
-	EachHeld(keep func(from, to record.Offset))
-}
-
-// ListHeld implements partition.SparseHolder. Pulsar's batches stay whole even if the companion holds nothing: the
-// first record has the schema and the producer of all, and message IDs refer to it.
-func (j *joined) ListHeld(needs *partition.Needs) {
-	needs.KeepGroupsWhole(properties.PulsarBatch)
-	first, holds := j.companion.Held()
-	if !holds {
-		return
-	}
-	if c, ok := j.companion.(heldLister); ok {
-		c.EachHeld(needs.Keep)
-	} else {
-		needs.KeepFrom(first)
-	}
 }

@@ -54,7 +54,6 @@ var scenarios = []scenario{
 	{brokers: 1, rows: []row{{"selector", (*trial).selector}}, listeners: []string{"stomp"}},
 	{brokers: 1, rows: []row{{"filter", (*trial).filter}}},
 	{brokers: 1, rows: []row{{"jms", (*trial).unsettledJMS}}, listeners: []string{"stomp"}},
-	{brokers: 1, rows: []row{{"pulsar", (*trial).unsettledPulsar}}, listeners: []string{"pulsar"}},
 	{brokers: 1, rows: []row{{"unsettled", (*trial).unsettled}}, listeners: []string{"amqp"}},
 	{brokers: 3, rows: []row{{"workers", (*trial).workers}}, listeners: []string{"amqp"}},
 	{brokers: 1, rows: []row{{"delays", (*trial).delays}}, listeners: []string{"amqp"}},
