@@ -2,9 +2,12 @@ package partition
 
 import (
 	"errors"
+	"io"
+	"slices"
 	"sync/atomic"
 	"testing"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/raftlog"
@@ -58,6 +61,41 @@ func TestInstalledSnapshotComesAgain(t *testing.T) {
 	f.start()
 	c.fill(3, 100)
 	c.ensureSame()
+}
+
+// A leader finds that a replica needs a snapshot by failing to read an entry. That is no fault.
+func TestSendingASnapshotWarnsOfNothing(t *testing.T) {
+	for name, fallBehind := range map[string]func(*cluster){
+		"a new replica": func(c *cluster) {
+			c.trimAll(c.running()...)
+			added := c.addNode(1)
+			added.start()
+			c.reconcile([]raft.Server{c.nodes[0].server, c.nodes[1].server, c.nodes[2].server, added.server})
+		},
+		"a replica that was away": func(c *cluster) {
+			away := c.followers()[0]
+			away.stop()
+			c.fill(3, 100)
+			c.trimAll(c.running()...)
+			away.start()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			logger := hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: io.Discard,
+				Exclude: func(level hclog.Level, msg string, args ...any) bool {
+					if level >= hclog.Warn && slices.Contains(args, any(raft.ErrLogNotFound)) {
+						t.Errorf("logged: %s %v", msg, args)
+					}
+					return true
+				}})
+			c := newCluster(t, 3, func(cfg *Config) { cfg.Logger = logger })
+			c.fill(3, 100)
+			c.waitReplicated()
+			fallBehind(c)
+			c.fill(1, 100)
+			c.ensureSame()
+		})
+	}
 }
 
 // A leader that has lost a follower's answers sends the entries again. The follower may have trimmed them meanwhile,

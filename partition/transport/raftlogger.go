@@ -2,6 +2,7 @@ package transport
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -42,8 +43,12 @@ const newerTerm = "peer has newer term, stopping replication"
 // snapshotLater begins raft's error for a snapshot that has to wait for a change of members. It tries again by itself.
 const snapshotLater = "cannot take snapshot now"
 
+// getFailed with raft.ErrLogNotFound is how a leader finds that a follower needs entries from before the start of its
+// log. The leader then sends a snapshot. Where raft cannot do without the entry, it panics with the same error.
+const getFailed = "failed to get log"
+
 func isExpected(msg string, args []any) bool {
-	if msg == newerTerm {
+	if msg == newerTerm || msg == getFailed && slices.Contains(args, any(raft.ErrLogNotFound)) {
 		return true
 	}
 	for _, a := range args {

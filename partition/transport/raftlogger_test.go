@@ -48,6 +48,7 @@ func TestRaftLogger(t *testing.T) {
 	log.Warn("rejecting vote request since we have a leader")
 	log.Log(hclog.Info, "entering follower state")
 	log.Error(newerTerm, "peer", "2")
+	log.Error(getFailed, "index", 1, "error", raft.ErrLogNotFound)
 	log.Error("failed to take snapshot", "error", errors.New(
 		"cannot take snapshot now, wait until the configuration entry at 457 has been applied (have applied 456)"))
 	for _, err := range []error{ErrUnreachable, ErrUnknownGroup, ErrWrongServer, ErrConnLost} {
