@@ -71,9 +71,12 @@ func (b *Budget) warn() { b.shares.warning.Log("user", b.user) }
 func (b *Budget) Clamp(n int64) int64 { return min(n, b.size) }
 
 // Acquire waits for n bytes. Evict sees that it waits.
-func (b *Budget) Acquire(ctx context.Context, n int64) error {
+func (b *Budget) Acquire(ctx context.Context, n int64) error { return b.acquire(ctx, n, false) }
+
+// acquire is Acquire. evicted says that the client's last transfer was evicted.
+func (b *Budget) acquire(ctx context.Context, n int64, evicted bool) error {
 	for level := b; level != nil; level = level.parent {
-		err := level.await(ctx, n)
+		err := level.await(ctx, n, evicted)
 		if err != nil {
 			b.releaseBelow(level, n)
 			return err
@@ -123,12 +126,16 @@ func (b *Budget) releaseBelow(end *Budget, n int64) {
 // Reserve takes n bytes, or returns ErrNoMemory after the timeout or the end of ctx. The wait is bounded because
 // others may be waiting for what the caller already holds.
 func (b *Budget) Reserve(ctx context.Context, n int64, timeout time.Duration) error {
+	return b.reserve(ctx, n, timeout, false)
+}
+
+func (b *Budget) reserve(ctx context.Context, n int64, timeout time.Duration, evicted bool) error {
 	if n == 0 || b.TryAcquire(n) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if b.Acquire(ctx, n) != nil {
+	if b.acquire(ctx, n, evicted) != nil {
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			b.warn()
 		}
@@ -158,6 +165,16 @@ type Account struct {
 // Reserve is Budget.Reserve. It must not be called after Close.
 func (a *Account) Reserve(ctx context.Context, n int64, timeout time.Duration) error {
 	err := a.Budget.reserveMore(ctx, a.Held(), n, timeout)
+	if err == nil {
+		a.held.Add(n)
+	}
+	return err
+}
+
+// ReserveAfterEviction is the first Reserve for a client whose last transfer was evicted. A run of evictions serves the
+// newest waiter first, because that one has probably not stalled. This client therefore waits as the oldest.
+func (a *Account) ReserveAfterEviction(ctx context.Context, n int64, timeout time.Duration) error {
+	err := a.Budget.reserve(ctx, n, timeout, true)
 	if err == nil {
 		a.held.Add(n)
 	}

@@ -68,14 +68,14 @@ func (b *Budget) admit() {
 	delete(b.shares.queued, b)
 }
 
-func (b *Budget) await(ctx context.Context, n int64) error {
+func (b *Budget) await(ctx context.Context, n int64, evicted bool) error {
 	if n > b.size { // it never fits, and must not hold up the others
 		<-ctx.Done()
 	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	place := b.enqueue(n)
+	place := b.enqueue(n, evicted)
 	if place == nil {
 		return nil
 	}
@@ -89,7 +89,7 @@ func (b *Budget) await(ctx context.Context, n int64) error {
 }
 
 // enqueue returns nil if it could take the bytes at once.
-func (b *Budget) enqueue(n int64) *list.Element {
+func (b *Budget) enqueue(n int64, evicted bool) *list.Element {
 	s := b.shares
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -98,6 +98,9 @@ func (b *Budget) enqueue(n int64) *list.Element {
 		return nil
 	}
 	place := b.waiters.PushBack(&waiter{bytes: n, ready: make(chan struct{})})
+	if evicted && b.evictions.active() {
+		b.waiters.MoveToFront(place)
+	}
 	s.queued[b] = struct{}{}
 	b.admit()
 	s.startChecks()

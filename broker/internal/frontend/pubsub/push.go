@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pb "cloud.google.com/go/pubsub/v2/apiv1/pubsubpb"
@@ -194,6 +195,8 @@ type pushed struct {
 
 	mu   sync.Mutex
 	wait time.Duration // before the next messages are taken
+
+	evicted atomic.Bool // a push was cancelled for its memory, and the endpoint has read none since
 
 	polledAt time.Time // only the poller uses it
 

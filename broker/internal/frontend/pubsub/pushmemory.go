@@ -90,6 +90,9 @@ func (s *pushed) takeSpare(ctx context.Context, n int64) (*server.Account, error
 
 func (s *pushed) reserveSpare(ctx context.Context, n int64, wait time.Duration) (*server.Account, error) {
 	memory := &server.Account{Budget: s.spare.ShareOf(s.tenantUser())}
+	if s.evicted.Load() {
+		return memory, memory.ReserveAfterEviction(ctx, memory.Budget.Clamp(n), wait)
+	}
 	return memory, memory.Reserve(ctx, memory.Budget.Clamp(n), wait)
 }
 
@@ -136,12 +139,14 @@ func (s *pushed) push(ctx context.Context, p admittedPush) {
 		} else {
 			s.wait = pushPauseMax
 		}
+		s.evicted.Store(true)
 		cancel()
 		return nil
 	}), server.TransferTime(size)))
 	defer keep()
 	s.deliver(whenWritten(ctx, func() {
 		keep()
+		s.evicted.Store(false)
 		if size > pushOverheadBytes { // see dropBodyWhenWritten
 			p.memory.Release(max(min(3*size, p.memory.Held()-pushOverheadBytes), 0))
 		}
