@@ -23,6 +23,24 @@ const (
 	waitingCPUMax = 15 * time.Millisecond
 )
 
+// allowance is what each stalled client may add to delayMax and to waitingCPUMax.
+type allowance struct{ delay, cpu time.Duration }
+
+// allowances follow from the limits that the manual states in docs/internals/memory.md.
+var allowances = map[string]allowance{
+	"mqtt/qos1/send-large":      {delay: mqttDelay},
+	"mqtt/websocket/send-large": {delay: mqttDelay},
+	// A healthy push waits for one attempt of each stalled subscription, and these retry at most once a minute.
+	"pubsub/push/read-large": {delay: 200 * time.Millisecond, cpu: pushAttemptCPU / 60},
+}
+
+const (
+	// mqttDelay follows from a pool of requests with room for 32 messages, each of which may take 3 s.
+	mqttDelay = 3 * time.Second / 32
+	// pushAttemptCPU is for reading a large message twice, encoding it and connecting.
+	pushAttemptCPU = 10 * time.Millisecond
+)
+
 func TestPath(t *testing.T) {
 	brokerBinary(t)
 	for _, p := range paths {
@@ -52,10 +70,11 @@ func testPath(t *testing.T, p path, m manner) {
 
 	var beside time.Duration
 	samples := c.sampleDuring(func() { beside, err = healthy.serve(t.Context(), 0) })
-	if err != nil || beside > 3*alone+delayMax {
+	allowed, clients := allowances[stalled.String()], time.Duration(stalled.clients)
+	if err != nil || beside > 3*alone+delayMax+clients*allowed.delay {
 		t.Errorf("%s: a healthy client took %v, and %v alone; its error: %v", stalled, beside, alone, err)
 	}
-	waiting := c.awaitRest(stalled, idle)
+	waiting := c.awaitRest(stalled, idle+clients*allowed.cpu)
 	c.checkMemory(stalled, samples)
 	t.Logf("CPU time per second: %v, idle %v; a healthy client took %v, alone %v", waiting, idle, beside, alone)
 }
@@ -99,9 +118,9 @@ func (c *cluster) checkNoOverload() {
 	}
 }
 
-// awaitRest waits until the broker uses no more CPU than when it was idle. It may first fill sockets and evict clients,
+// awaitRest waits until the broker uses no more CPU than it may at rest. It may first fill sockets and evict clients,
 // but it must come to rest while stalled clients are still connected, or before its timeouts can have removed them.
-func (c *cluster) awaitRest(stalled *crowd, idle time.Duration) time.Duration {
+func (c *cluster) awaitRest(stalled *crowd, resting time.Duration) time.Duration {
 	var history []time.Duration
 	for deadline := time.Now().Add(stepTimeout); ; {
 		used := c.cpuPerSecond(2 * time.Second)
@@ -114,7 +133,7 @@ func (c *cluster) awaitRest(stalled *crowd, idle time.Duration) time.Duration {
 				open, history)
 			return used
 		}
-		if used <= idle+waitingCPUMax {
+		if used <= resting+waitingCPUMax {
 			return used
 		}
 	}
