@@ -245,6 +245,9 @@ type GroupOffset struct {
 	// cannot be learnt.
 	LagTime  time.Duration
 	MemberID string
+	// SeenTime is when the coordinator first saw this offset, which a client may commit again and again. GrowthTime is
+	// when it last saw the lag grow since then. Both are in Unix ms, and 0 if it has not seen that.
+	SeenTime, GrowthTime int64
 }
 
 // LagTimeUnknown is a GroupOffset.LagTime.

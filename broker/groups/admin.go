@@ -78,6 +78,7 @@ func (g *Groups) onAdmin(ctx context.Context, req adminRequest) (adminReply, err
 	switch c := pair.Groups; req.Op {
 	case opDescribe:
 		d, err := c.Describe(ctx, req.Group)
+		g.followed.fill(&d)
 		return adminReply{Description: d, Sessions: quietestSessions(c, &d)}, err
 	case opRemove:
 		return adminReply{}, c.LeaveGroup(ctx, api.MemberRef{Group: req.Group, MemberID: req.Member, Generation: -1})

@@ -79,6 +79,8 @@ func offsetFields(f *calls.Fields, o *api.GroupOffset) {
 	calls.Int(f, &o.Lag)
 	calls.String(f, &o.MemberID)
 	calls.Int(f, &o.LagTime)
+	calls.Int(f, &o.SeenTime)
+	calls.Int(f, &o.GrowthTime)
 }
 
 func commitFields(f *calls.Fields, o *api.OffsetCommit) {

@@ -65,6 +65,7 @@ type Groups struct {
 	pool  *pool.Replicated
 	// lastSample is what the next call of Lags builds on.
 	lastSample atomic.Pointer[lagMemory]
+	followed   followedOffsets
 }
 
 var (

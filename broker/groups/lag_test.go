@@ -121,7 +121,8 @@ func TestRunningAndStoppedGroupsShareTheSample(t *testing.T) {
 func TestLagOfAGroupThatReadsSomePartitions(t *testing.T) {
 	led := &partitionSample{bounds: replicas.Status{Leads: true, LogStart: 100, HighWatermark: 500}}
 	partitions := []*partitionSample{led, led, led, led, {}}
-	l := topicLag{commits: []commit{{0, 50}, {1, 470}, {2, 600}, {4, 10}, {9, 10}}}
+	l := topicLag{commits: []commit{{partition: 0, offset: 50}, {partition: 1, offset: 470},
+		{partition: 2, offset: 600}, {partition: 4, offset: 10}, {partition: 9, offset: 10}}}
 	l.countRecords(partitions, totalOf(partitions))
 	if want := int64(400 + 30 + 0 + 400); l.Records != want || !l.recordsMissing {
 		t.Errorf("the lag is %d, missing %t; want %d as a lower bound", l.Records, l.recordsMissing, want)

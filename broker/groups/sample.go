@@ -51,9 +51,13 @@ type topicLag struct {
 	recordsMissing, timeMissing bool
 }
 
+type lagKey struct{ group, topic string }
+
 type commit struct {
 	partition int32
 	offset    record.Offset
+	// followedOffsets sets these. The times are those of an api.GroupOffset.
+	unread, seenTime, growthTime int64
 }
 
 // partitionSample is what a sample knows of a partition.
@@ -78,7 +82,9 @@ func (g *Groups) Lags(ctx context.Context) []metrics.Lag {
 		found = append(found, l.Lag)
 	}
 	sortStopped(stopped, previous.lags, found)
-	chosen := chooseLags(g.furthestBehind(ctx, running, topics), g.firstLags(ctx, stopped, topics))
+	ofRunning := g.furthestBehind(ctx, running, topics)
+	g.followed.follow(ofRunning, topics, time.Now())
+	chosen := chooseLags(ofRunning, g.firstLags(ctx, stopped, topics))
 	if len(chosen) == 0 {
 		return nil
 	}
@@ -197,7 +203,7 @@ func lagsOf(name string, offsets []api.GroupOffset) (lags []*topicLag) {
 			lags = append(lags, l)
 		}
 		if o.Offset >= 0 {
-			l.commits = append(l.commits, commit{o.Partition, o.Offset})
+			l.commits = append(l.commits, commit{partition: o.Partition, offset: o.Offset})
 			l.Committed += int64(o.Offset)
 			l.Partitions++
 		}
@@ -308,14 +314,13 @@ func wantAges(
 // keepKnownLag keeps a group from appearing to have caught up because a leader did not answer. Such a group still lags
 // by its previous lag, less what it has committed since. A lower bound that would read as zero becomes unknown.
 func keepKnownLag(lags []*topicLag, previous []metrics.Lag) []metrics.Lag {
-	type key struct{ group, topic string }
-	byKey := make(map[key]metrics.Lag, len(previous))
+	byKey := make(map[lagKey]metrics.Lag, len(previous))
 	for _, l := range previous {
-		byKey[key{l.Group, l.Topic}] = l
+		byKey[lagKey{l.Group, l.Topic}] = l
 	}
 	out := make([]metrics.Lag, len(lags))
 	for i, l := range lags {
-		now, before := l.Lag, byKey[key{l.Group, l.Topic}]
+		now, before := l.Lag, byKey[lagKey{l.Group, l.Topic}]
 		advance := max(now.Committed-before.Committed, 0)
 		if l.recordsMissing {
 			now.Records = cmp.Or(max(now.Records, before.Records-advance), -1)
