@@ -157,7 +157,7 @@ func testBlockedGroup(s suite) {
 		map[client.TopicPartition]client.Commit{{Topic: "trace-ledger"}: {Offset: 0}}))
 
 	root.shows("/group?name=trace-readers", `the transaction "trace-bookkeeper"`, "trace-ledger/0 (last stable offset 0)",
-		"flotilla txn describe trace-bookkeeper", "!stuck on a record")
+		"flotilla txn describe trace-bookkeeper", "!has committed nothing")
 	root.shows("/record?topic=trace-ledger&partition=0&offset=0", `part of the transaction "trace-bookkeeper"`)
 	s.user("trace-lagging", allow(api.OpDescribe, api.ResourceTopic, "trace-ledger"),
 		allow(api.OpDescribe, api.ResourceGroup, "trace-readers")).

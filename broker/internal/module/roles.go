@@ -39,13 +39,10 @@ type Cursors interface {
 
 // DeadLetterRouter is the module that routes dead letters by rules outside the metadata.
 type DeadLetterRouter interface {
-	// DeadLetterTopics returns the topics to which those rules lead, except those of retry loops.
-	DeadLetterTopics(context.Context) (map[string]bool, []RetryLoop, error)
+	// DeadLetterTopics returns the topics to which those rules lead. The value is true for a queue that passes no dead
+	// letters on.
+	DeadLetterTopics(context.Context) (map[string]bool, error)
 }
-
-// RetryLoop is the topics of queues that pass their dead letters to each other. Usually messages wait in those with a
-// TTL, and workers read the others. But the same rules describe a work queue with a TTL and its dead-letter queue.
-type RetryLoop struct{ WithTTL, WithoutTTL []string }
 
 // only returns the module that implements T. It panics unless there is exactly one.
 func only[T any](modules []Module) T {

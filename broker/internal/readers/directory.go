@@ -79,6 +79,8 @@ type Entry struct {
 	Stops   Stops
 	// Stall is set only in Concerns.Stalled.
 	Stall Stall
+	// Failures is set only in Concerns.DeadLetters. It is false for a queue whose messages may merely have been delayed.
+	Failures bool
 }
 
 // Directory has readers of several topics.

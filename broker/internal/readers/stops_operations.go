@@ -29,9 +29,9 @@ type ConcernsRequest struct{}
 type Concerns struct {
 	// Paused has up to ListMax readers of each tenant.
 	Paused Directory
-	// DeadLetters has the dead-letter queues with messages of which none is in flight, beginning with the largest.
+	// DeadLetters has the targets of dead letters whose messages no worker takes. Those with failures come first.
 	DeadLetters Directory
-	// Stalled has the readers whose messages wait in vain. Those with messages in flight come first.
+	// Stalled has the readers whose messages wait in vain. The urgent ones come first.
 	Stalled Directory
 }
 

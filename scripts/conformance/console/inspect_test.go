@@ -14,7 +14,7 @@ func (s *site) openTransaction(p *tab) {
 	p.menu("Groups")
 	p.follow("ledger")
 	p.sees("The group has reached", "payments/0 (last stable offset 1)", "flotilla txn describe bookkeeper")
-	p.lacks("stuck on a record")
+	p.lacks("has committed nothing")
 	p.follow("payments/0")
 	p.traceFirstRecord()
 	p.sees("Record 0@1", "bookkeeper")

@@ -95,3 +95,5 @@ func counted(n int64, noun string) string {
 	}
 	return humanize.Comma(n) + " " + noun
 }
+
+func inMinutes(d time.Duration) string { return counted(int64(d/time.Minute), "minute") }

@@ -15,6 +15,7 @@ var growing = []int64{100, 200, 300, 400}
 func running(name string, quiet time.Duration) api.GroupDescription {
 	var o api.GroupOffset
 	o.MemberID, o.LagTime, o.CommitTime = "m", time.Hour, time.Now().Add(-quiet).UnixMilli()
+	o.GrowthTime = time.Now().UnixMilli()
 	return api.GroupDescription{Group: name, Members: []api.GroupMember{{MemberID: "m"}}, Offsets: []api.GroupOffset{o}}
 }
 

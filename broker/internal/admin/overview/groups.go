@@ -15,13 +15,13 @@ import (
 )
 
 const (
+	// examinedAfter is the lag from which a group is examined. It is below readers.NoticeAfter, because samples age.
+	examinedAfter = time.Minute
 	// behindAfter is the lag from which its growth is reported. A shorter one is usually a burst.
 	behindAfter = 5 * time.Minute
-	// patienceMax bounds what a running group's history excuses, because a backlog makes its lag long at every commit.
-	patienceMax = 15 * time.Minute
 )
 
-// groupConcerns finds the stuck groups and those that fall behind.
+// groupConcerns finds the groups in which records wait.
 func groupConcerns(ctx context.Context, b api.Broker) []Concern {
 	series, err := b.History(ctx, api.HistoryRequest{Type: api.ResourceGroup, Points: trendPoints})
 	if err := cmp.Or(err, ctx.Err()); err != nil {
@@ -30,7 +30,7 @@ func groupConcerns(ctx context.Context, b api.Broker) []Concern {
 	byGroup, lateMs := map[string][]api.Series{}, map[string]int64{}
 	for _, s := range series {
 		byGroup[s.Name] = append(byGroup[s.Name], s)
-		if s.Measure == api.LagTime && Last(s.Points) >= readers.StuckAfter.Milliseconds() {
+		if s.Measure == api.LagTime && Last(s.Points) >= examinedAfter.Milliseconds() {
 			lateMs[s.Name] = max(lateMs[s.Name], Last(s.Points))
 		}
 	}
@@ -57,7 +57,13 @@ func groupConcerns(ctx context.Context, b api.Broker) []Concern {
 	errs := make([]error, len(found))
 	var wg panics.WaitGroup
 	for i := range found {
-		wg.Go(func() { found[i], errs[i] = examineGroup(ctx, b, groups[i].Group) })
+		wg.Go(func() {
+			d, err := b.DescribeGroup(ctx, groups[i].Group)
+			errs[i] = err
+			if err == nil {
+				found[i] = concernOfGroup(&d, byGroup[d.Group], time.Now())
+			}
+		})
 	}
 	wg.Wait()
 	if err := cmp.Or(errs...); err != nil {
@@ -67,7 +73,7 @@ func groupConcerns(ctx context.Context, b api.Broker) []Concern {
 }
 
 // rankOf is lowest for the groups that are examined first. Idle groups and those that drain a backlog are the furthest
-// behind, and must not take the places of stuck ones.
+// behind, and must not take the places of those whose members hang.
 func rankOf(g api.GroupSummary, series []api.Series) int {
 	switch perMinute, _ := Growth(Sum(series, api.Lag, nil)); {
 	case perMinute < 0:
@@ -78,124 +84,30 @@ func rankOf(g api.GroupSummary, series []api.Series) int {
 	return 0
 }
 
-// GroupHistory returns the series that StuckMembers needs.
-func GroupHistory(ctx context.Context, b api.Broker, name string) ([]api.Series, error) {
-	return b.History(ctx,
-		api.HistoryRequest{Type: api.ResourceGroup, Name: name, Points: api.HistoryPoints, Commits: true})
-}
-
-func examineGroup(ctx context.Context, b api.Broker, name string) (Concern, error) {
-	d, err := b.DescribeGroup(ctx, name)
-	if err != nil {
-		return Concern{}, err
-	}
-	series, err := GroupHistory(ctx, b, name)
-	if err != nil {
-		return Concern{}, err
-	}
-	return concernOfGroup(&d, series, time.Now()), nil
-}
-
-// QuietFor is how long records of a partition have waited for a member that committed nothing. The time before the
-// member had the partition does not count.
-func QuietFor(m *api.GroupMember, o *api.GroupOffset, now time.Time) time.Duration {
-	return min(o.LagTime, now.Sub(time.UnixMilli(o.CommitTime)), now.Sub(m.Since))
-}
-
-// StuckMembers returns, by member ID, how long each stuck member has committed nothing although records wait for it.
-// series is the group's history. A commit in any partition is progress, because most clients finish what they have
-// fetched from one partition before they turn to the next.
-func StuckMembers(d *api.GroupDescription, series []api.Series, now time.Time) map[string]time.Duration {
-	members := map[string]*api.GroupMember{}
-	for i := range d.Members {
-		members[d.Members[i].MemberID] = &d.Members[i]
-	}
-	quiet, committed := map[string]time.Duration{}, map[string]int64{}
-	advanced := now.Add(-unchangedFor(series)).UnixMilli()
-	for _, o := range d.Offsets {
-		if m := members[o.MemberID]; m != nil && showsProgress(&o) {
-			o.CommitTime = min(o.CommitTime, advanced)
-			quiet[m.MemberID] = max(quiet[m.MemberID], QuietFor(m, &o, now))
-			committed[m.MemberID] = max(committed[m.MemberID], o.CommitTime)
-		}
-	}
-	patience := min(readers.Patience(usualLag(series, 0)), patienceMax)
-	stuck := map[string]time.Duration{}
-	for id := range quiet {
-		waited := min(quiet[id], now.Sub(time.UnixMilli(committed[id])))
-		if waited >= patience {
-			stuck[id] = waited
-		}
-	}
-	return stuck
-}
-
-// showsProgress reports whether the lag of a partition says how a member is doing. The group may have stopped reading
-// the topic. Without a committed offset, the member may have begun at the end of the log, or never commit.
-func showsProgress(o *api.GroupOffset) bool { return o.MemberID != "" && o.Offset >= 0 }
-
-// unchangedFor returns how long none of a group's offsets has advanced, or 0 if that is unknown. Clients such as
-// aiokafka keep committing the same offsets while the application hangs.
-func unchangedFor(series []api.Series) time.Duration {
-	if !slices.ContainsFunc(series, func(s api.Series) bool { return s.Measure == api.CommittedRecords }) {
-		return 0
-	}
-	rates := Sum(series, api.CommittedRecords, nil)
-	for back := range len(rates) {
-		if rates[len(rates)-1-back] != 0 {
-			return time.Duration(back) * api.HistoryStep
-		}
-	}
-	// A series that has only zeros has no points.
-	return time.Duration(max(len(Sum(series, api.Lag, nil))-1, 0)) * api.HistoryStep
-}
-
-// hasLateMember reports whether a member is far enough behind for the growth of the lag to be reported.
-func hasLateMember(d *api.GroupDescription) bool {
-	return slices.ContainsFunc(d.Offsets, func(o api.GroupOffset) bool {
-		return showsProgress(&o) && o.LagTime >= behindAfter
-	})
-}
-
-// usualLag returns the longest lag time after which a group has made progress, without its newest points. A group that
-// commits every ten minutes, or runs every hour, reaches that lag again and again.
-func usualLag(series []api.Series, newest int) time.Duration {
-	lag, ms := Sum(series, api.Lag, nil), Most(series, api.LagTime, nil)
-	var usual int64
-	for back := newest + 1; back < min(len(lag), len(ms)); back++ {
-		if falls(lag, back) || falls(ms, back) {
-			usual = max(usual, ms[len(ms)-back-1])
-		}
-	}
-	return time.Duration(usual) * time.Millisecond
-}
-
-// falls reports whether a point, counted from the end, is known and lower than the one before it.
-func falls(points []int64, back int) bool {
-	at := len(points) - back
-	return points[at] >= 0 && points[at] < points[at-1]
-}
-
-// concernOfGroup returns the zero value for a group that makes its usual progress.
+// concernOfGroup returns the zero value if there is nothing to report.
 func concernOfGroup(d *api.GroupDescription, series []api.Series, now time.Time) Concern {
-	c := Concern{Next: "See its members and partitions: " + commandOn(d.Group, "group", "describe"),
+	describe := commandOn(d.Group, "group", "describe")
+	c := Concern{Next: "See its members and partitions: " + describe,
 		Reader: readers.Entry{Kind: readers.ConsumerGroup, Name: d.Group}}
-	lag := Sum(series, api.Lag, nil)
-	late := time.Duration(Last(Most(series, api.LagTime, nil))) * time.Millisecond
-	unusuallyLate := late > min(usualLag(series, trendPoints)+2*api.HistoryStep, patienceMax)
+	lag, quiet := Sum(series, api.Lag, nil), QuietMembers(d, now)
+	isBehind := func(o api.GroupOffset) bool { return showsProgress(&o) && o.LagTime >= behindAfter }
 	switch perMinute, grows := Growth(lag); {
-	case len(StuckMembers(d, series, now)) > 0:
-		c.What = fmt.Sprintf("Group %s is stuck: a member commits nothing despite lag.", d.Group)
-		c.Urgent = perMinute > 0
+	case len(quiet) > 0:
+		c.What, c.Urgent = fmt.Sprintf("Group %s: %s", d.Group, quiet[0].What), quiet[0].Urgent
+		if len(quiet) > 1 {
+			c.What += fmt.Sprintf(" Records also wait for %s.", counted(int64(len(quiet)-1), "other member"))
+		}
+		if c.Urgent {
+			c.Next = "Read that consumer's log, and restart it if it hangs: " + describe
+		}
 	case !grows:
 		return Concern{}
-	case len(d.Members) == 0 && late >= readers.Patience(usualLag(series, 0)):
+	case len(d.Members) == 0 && Last(Most(series, api.LagTime, nil)) >= readers.NoticeAfter.Milliseconds():
 		c.What = fmt.Sprintf("Group %s has no members: its lag is %s.", d.Group, counted(Last(lag), "record"))
 		c.Next = "That is normal between the runs of a job. Otherwise, start its consumers."
-	case hasLateMember(d) && unusuallyLate:
+	case slices.ContainsFunc(d.Offsets, isBehind):
 		c.What = fmt.Sprintf("Group %s falls behind: its lag grows by %s a minute.", d.Group,
 			humanize.Comma(int64(perMinute)))
-		c.Urgent = true
 	default:
 		return Concern{}
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/readers"
 )
 
-// Each situation lasts for hours. Only the part after settled is judged, because the first pause of a job cannot be
-// told from a fault.
+// Each situation lasts for hours. Its alerts are checked only after settled, because they cannot tell the first pause
+// of a job from a fault.
 const (
 	step             = api.HistoryStep
 	settled, lasting = 130 * time.Minute, 260 * time.Minute
@@ -20,7 +20,7 @@ const (
 
 // observed is what a situation has raised, and what Prometheus has scraped once a minute.
 type observed struct {
-	findings map[string]bool
+	findings []finding
 	series   map[string]string
 }
 
@@ -29,10 +29,19 @@ type situation struct {
 	play func() observed
 }
 
+type finding struct {
+	Concern
+	at time.Duration
+}
+
+func (f finding) String() string {
+	return map[bool]string{true: "act now: ", false: "notice: "}[f.Urgent] + f.What
+}
+
 func (o *observed) note(at time.Duration, concerns ...Concern) {
 	for _, c := range concerns {
-		if c.What != "" && at >= settled {
-			o.findings[map[bool]string{true: "act now: ", false: "notice: "}[c.Urgent]+c.What] = true
+		if c.What != "" {
+			o.findings = append(o.findings, finding{c, at})
 		}
 	}
 }
@@ -83,6 +92,8 @@ type application struct {
 	running count
 	// notReady is set if the messages that wait are delayed, or wait for their next attempt.
 	notReady bool
+	// holdsAll is set for workers that take every message at once, and hold it until it is due.
+	holdsAll bool
 	// repeatsCommits is set for a member that commits its offsets in the background, whether they have changed or not.
 	repeatsCommits bool
 	// adjust changes the description of a group.
@@ -94,16 +105,19 @@ func (a application) with(adjust func(*api.GroupDescription)) application {
 	return a
 }
 
-func noCommits(d *api.GroupDescription)  { d.Offsets[0].Offset, d.Offsets[1].Offset = -1, -1 }
-func otherTopic(d *api.GroupDescription) { d.Offsets[0].MemberID, d.Offsets[1].MemberID = "", "" }
+func noCommits(d *api.GroupDescription)  { d.Offsets[0].Offset = -1 }
+func otherTopic(d *api.GroupDescription) { d.Offsets[0].MemberID = "" }
+
+// olderCoordinator runs 0.8.0, which does not follow the offsets.
+func olderCoordinator(d *api.GroupDescription) { d.Offsets[0].SeenTime, d.Offsets[0].GrowthTime = 0, 0 }
 
 func push(s *api.Series, point int64) {
-	s.Points = append(s.Points[max(0, len(s.Points)+1-api.HistoryPoints):], point)
+	s.Points = append(s.Points[max(0, len(s.Points)+1-trendPoints):], point)
 }
 
 // run calls look after each step with the arrival times of the backlog.
 func (a application) run(look func(o *observed, at time.Duration, backlog []time.Duration, finished int)) observed {
-	o := observed{map[string]bool{}, map[string]string{}}
+	o := observed{series: map[string]string{}}
 	var backlog []time.Duration
 	for at := time.Duration(0); at <= lasting; at += step {
 		for range a.arrive(at) {
@@ -125,39 +139,72 @@ func ageOf(backlog []time.Duration, at time.Duration) time.Duration {
 
 var epoch = time.Unix(1_800_000_000, 0)
 
-// asGroup has one member with two partitions. The member commits in the first, and the second waits meanwhile.
-func (a application) asGroup(name string) situation {
+// asGroup has one member with one partition.
+func (a application) asGroup(name string) situation { return group(name, []application{a}) }
+
+// inPartition returns, for each step, what the coordinator says about a partition that the application reads.
+func (a application) inPartition() (steps []api.GroupOffset) {
+	var o api.GroupOffset
+	o.Topic, o.CommitTime, o.SeenTime = "t", epoch.UnixMilli(), epoch.UnixMilli()
+	a.run(func(_ *observed, at time.Duration, backlog []time.Duration, finished int) {
+		now := epoch.Add(at).UnixMilli()
+		if finished > 0 {
+			o.CommitTime, o.SeenTime, o.GrowthTime = now, now, 0
+		} else if int64(len(backlog)) > o.Lag {
+			o.GrowthTime = now
+		}
+		if a.repeatsCommits {
+			o.CommitTime = now
+		}
+		o.Lag, o.LagTime = int64(len(backlog)), ageOf(backlog, at)
+		steps = append(steps, o)
+	})
+	return steps
+}
+
+// group takes the partitions of each member. The first one says when the members run, and adjusts the description.
+func group(name string, members ...[]application) situation {
 	return situation{name, func() observed {
-		lag, lagMs := api.Series{Measure: api.Lag}, api.Series{Measure: api.LagTime}
-		commits := api.Series{Measure: api.CommittedRecords}
-		var committed, absent time.Duration
-		return a.run(func(o *observed, at time.Duration, backlog []time.Duration, finished int) {
-			age := ageOf(backlog, at)
-			push(&lag, int64(len(backlog)))
-			push(&lagMs, age.Milliseconds())
-			push(&commits, int64(finished))
-			if finished > 0 || a.repeatsCommits {
-				committed = at
+		var partitions [][]api.GroupOffset
+		var owners []string
+		for i, own := range members {
+			for _, a := range own {
+				partitions, owners = append(partitions, a.inPartition()), append(owners, fmt.Sprint("worker-", i+1))
 			}
-			d := api.GroupDescription{Group: "g", Offsets: make([]api.GroupOffset, 2)}
-			d.Offsets[0].LagTime, d.Offsets[1].LagTime = age, age
-			d.Offsets[0].CommitTime = epoch.Add(committed).UnixMilli()
-			if a.running(at) > 0 {
-				d.Members = []api.GroupMember{{MemberID: "m", Since: epoch.Add(absent)}}
-				d.Offsets[0].MemberID, d.Offsets[1].MemberID = "m", "m"
-			} else {
+		}
+		lag, lagMs := api.Series{Measure: api.Lag}, api.Series{Measure: api.LagTime}
+		first := members[0][0]
+		var absent time.Duration
+		return first.run(func(o *observed, at time.Duration, _ []time.Duration, _ int) {
+			d := api.GroupDescription{Group: "g"}
+			var records int64
+			var age time.Duration
+			for i, steps := range partitions {
+				offset := steps[at/step]
+				offset.Partition = int32(i)
+				if first.running(at) > 0 {
+					offset.MemberID = owners[i]
+				}
+				d.Offsets = append(d.Offsets, offset)
+				records, age = records+offset.Lag, max(age, offset.LagTime)
+			}
+			push(&lag, records)
+			push(&lagMs, age.Milliseconds())
+			if first.running(at) == 0 {
 				absent = at
 			}
-			if a.adjust != nil {
-				a.adjust(&d)
+			for i := range len(members) * first.running(at) {
+				d.Members = append(d.Members,
+					api.GroupMember{MemberID: fmt.Sprint("worker-", i+1), ClientHost: "/h", Since: epoch.Add(absent)})
 			}
-			if at >= settled {
-				o.note(at, concernOfGroup(&d, []api.Series{lag, lagMs, commits}, epoch.Add(at)))
+			if first.adjust != nil {
+				first.adjust(&d)
 			}
-			if a.adjust != nil { // the metrics do not know the members
+			o.note(at, concernOfGroup(&d, []api.Series{lag, lagMs}, epoch.Add(at)))
+			if first.adjust != nil { // the metrics do not know the members
 				return
 			}
-			o.scrape(at, `consumergroup_lag{consumergroup="g",topic="t"}`, len(backlog))
+			o.scrape(at, `consumergroup_lag{consumergroup="g",topic="t"}`, records)
 			o.scrape(at, `consumergroup_lag_seconds{consumergroup="g",topic="t"}`, age.Seconds())
 		})
 	}}
@@ -166,7 +213,7 @@ func (a application) asGroup(name string) situation {
 // asQueue has one worker, which holds one message at a time.
 func (a application) asQueue(name string) situation {
 	return situation{name, func() observed {
-		var pace readers.Pace
+		var progress readers.Tracker
 		var total int64
 		return a.run(func(o *observed, at time.Duration, backlog []time.Duration, finished int) {
 			total += int64(finished)
@@ -176,10 +223,14 @@ func (a application) asQueue(name string) situation {
 				now.InFlight = min(now.Backlog, int64(a.running(at)))
 				now.Ready = now.Backlog - now.InFlight
 			}
+			if a.holdsAll {
+				now.InFlight, now.Ready = now.Backlog, 0
+			}
 			now.Delivered = total + now.InFlight
-			pace.Observe(now)
-			if stall, ok := pace.Stall(); ok {
-				o.note(at, concernOfStall(readers.Entry{Topic: "q", Kind: readers.Queue, Name: "q", Stall: stall}))
+			progress.Observe(now)
+			if stall, ok := progress.Stall(); ok {
+				o.note(at, concernOfStall(readers.Entry{Topic: "q", Kind: readers.Queue, Name: "q", Stall: stall,
+					Backlog: now.Backlog}))
 			}
 			o.scrapeQueue(at, "queue", backlog)
 		})
@@ -192,22 +243,25 @@ func (o *observed) scrapeQueue(at time.Duration, kind string, backlog []time.Dur
 	o.scrape(at, "reader_backlog_age_seconds"+labels, ageOf(backlog, at).Seconds())
 }
 
-func (a application) asDeadLetters(name string) situation {
+func (a application) asDeadLetters(name string) situation { return a.asTarget(name, true) }
+
+// asTarget is a queue to which a dead-letter exchange leads.
+func (a application) asTarget(name string, failures bool) situation {
 	return situation{name, func() observed {
 		bytes := api.Series{Measure: api.ProducedBytes}
 		return a.run(func(o *observed, at time.Duration, backlog []time.Duration, _ int) {
 			bytes.Points = append(bytes.Points[max(0, len(bytes.Points)-api.HistoryPoints):], int64(a.arrive(at)))
 			if len(backlog) > 0 && a.running(at) == 0 {
-				o.note(at, concernOfDeadLetters(readers.Entry{Topic: "q"}, []api.Series{bytes}))
+				o.note(at, concernOfDeadLetters(readers.Entry{Topic: "q", Failures: failures}, []api.Series{bytes}))
 			}
-			o.scrapeQueue(at, "dead-letter-queue", backlog)
+			o.scrapeQueue(at, map[bool]string{true: "dead-letter-queue", false: "queue"}[failures], backlog)
 		})
 	}}
 }
 
 func diskWith(percentFree int64) situation {
 	return situation{fmt.Sprintf("%d%% of a disk are free", percentFree), func() observed {
-		o := observed{findings: map[string]bool{}}
+		var o observed
 		o.note(settled, fullDisks([]api.Series{{Measure: api.DiskFree, Points: []int64{percentFree << 30}},
 			{Measure: api.DiskTotal, Points: []int64{100 << 30}}})...)
 		return o

@@ -3,7 +3,6 @@ package overview
 import (
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -28,49 +27,102 @@ var (
 	crashed      = application{arrive: trickle, finish: plenty.then(never), running: always.then(never)}
 	tooSlow      = application{arrive: trickle.then(every(step, 40)), finish: trickle, running: always}
 	hourlyJob    = application{arrive: trickle, finish: during(time.Hour, time.Minute, 2000), running: hourly}
-	rareCommits  = application{arrive: trickle, finish: every(12*time.Minute, 1_000_000), running: always}
+	rareCommits  = application{arrive: trickle, finish: every(4*time.Minute, 1_000_000), running: always}
 	bursts       = application{arrive: during(time.Hour, 2*time.Minute, 100), finish: trickle, running: always}
 	draining     = application{arrive: once(fault, 25_000), finish: trickle, running: always}
 	longJobs     = application{arrive: once(0, 60), finish: every(4*time.Minute, 1), running: always}
 	oneLongJob   = application{arrive: once(fault, 1), finish: once(fault+30*time.Minute, 1), running: always}
 	retrying     = application{arrive: every(time.Minute, 1), finish: always.then(every(30*time.Minute, 30)),
 		running: always, notReady: true}
+	// batches arrive every 15 s, and are committed within 10 s.
+	batches   = application{arrive: every(3*step, 100), finish: every(2*step, 1000), running: always}
+	slowBatch = application{arrive: during(24*time.Hour, time.Minute, 10), finish: every(20*time.Minute, 1000),
+		running: always}
+	// inTurns reads one partition for 10 minutes, and afterTurn reads another one for the next 10.
+	inTurns   = application{arrive: every(step, 1), finish: during(20*time.Minute, 10*time.Minute, 3), running: always}
+	afterTurn = application{arrive: inTurns.arrive, running: always,
+		finish: func(at time.Duration) int { return inTurns.finish(at + 10*time.Minute) }}
+	scheduled = application{arrive: every(step, 1), finish: every(30*time.Minute, 1000), running: always, holdsAll: true}
+	// slowStart runs hourly, and needs half a minute for its first acknowledgement.
+	slowStart = application{arrive: trickle, running: hourly,
+		finish: func(at time.Duration) int { return every(time.Hour, 1_000_000)(at + time.Hour - 30*time.Second) }}
+
 	oneLetter = application{arrive: once(fault, 1), finish: never, running: never}
 	letters   = application{arrive: count(never).then(every(30*time.Second, 1)), finish: never, running: never}
 	handled   = application{arrive: trickle, finish: every(2*step, 100), running: always}
 )
+
+var (
+	hungMember      = group("one of two members hangs", []application{batches, batches}, []application{hanging, idle})
+	repeatingMember = group("one of two members hangs, and its client repeats the commits", []application{batches},
+		[]application{repeating, {arrive: never, finish: never, repeatsCommits: true}})
+	hungPartition      = group("one partition of a working member hangs", []application{batches, hanging})
+	stoppedBehindDelay = letters.asTarget("the worker behind a delay queue has stopped", false)
+)
+
+// innocent situations look like a fault for a while. They get a notice, but neither 'act now' nor an alert.
+var innocent = []situation{
+	hourlyJob.asGroup("a group runs hourly"), hourlyJob.asQueue("a worker runs hourly"),
+	slowStart.asGroup("an hourly group starts slowly"), slowStart.asQueue("an hourly worker starts slowly"),
+	longJobs.asGroup("each record takes 4 minutes"), longJobs.asQueue("each job takes 4 minutes"),
+	rareCommits.asGroup("a sink commits every 4 minutes"),
+	slowBatch.asGroup("a member needs 20 minutes for a batch"),
+	slowBatch.asQueue("a worker needs 20 minutes for a batch"),
+	group("a member reads one partition after the other", []application{inTurns, afterTurn}),
+	scheduled.asQueue("workers hold tasks until they are due"),
+}
+
+// sinkWithRareCommits gets 'act now', because it exceeds readers.UrgentAfter. It must raise no alert.
+var sinkWithRareCommits = application{arrive: trickle, finish: every(12*time.Minute, 1_000_000), running: always}.
+	asGroup("a sink commits every 12 minutes")
+
+// In these, the records need action, but the status lacks a fact for 'act now'.
+var neverUrgent = []situation{
+	hungPartition, stoppedBehindDelay, tooSlow.asGroup("a member is too slow"), crashed.asQueue("no worker runs"),
+	hangingAtEnd.asGroup("a lag does not grow"), hangingAtEnd.asQueue("a backlog does not grow"),
+	hanging.with(olderCoordinator).asGroup("the coordinator does not say whether the lag grows"),
+}
 
 func table(lines ...string) []string {
 	return append(lines, `table_commit_interval_seconds{topic="t"} 60x260`, `table_lag_records{topic="t"} 9x260`)
 }
 
 // verdicts has every finding about readers and disks, and every alert. A finding is a regular expression. Each verdict
-// has a situation that must raise it, and the nearest healthy ones, which must raise nothing at all.
+// has a situation that must raise it, and the nearest healthy ones, which must raise no alert and no finding.
 var verdicts = []struct {
 	verdict string
 	raising situation
 	healthy []situation
 }{
-	{"act now: Group g is stuck", hanging.asGroup("a member hangs"), []situation{
-		steady.asGroup("a member keeps up"), idle.asGroup("no records arrive"),
-		rareCommits.asGroup("a sink commits every 12 minutes")}},
-	{"act now: Group g is stuck", repeating.asGroup("a member hangs, and its client repeats the commits"), []situation{
+	{"act now: Group g: worker-1 at h has committed nothing for 5 minutes, and the lag of its partitions has grown",
+		hanging.asGroup("a member hangs"), []situation{
+			steady.asGroup("a member keeps up"), idle.asGroup("no records arrive")}},
+	{"act now: Group g: worker-2 at h has committed nothing for", hungMember, []situation{
+		group("two members work on batches", []application{batches}, []application{batches})}},
+	{"act now: Group g: worker-2 at h has committed nothing for", repeatingMember, []situation{
 		hanging.with(noCommits).asGroup("a member reads and never commits")}},
-	{"notice: Group g is stuck", hangingAtEnd.asGroup("a member hangs, and no more records arrive"), []situation{
-		draining.asGroup("a member drains one partition after the other"),
-		longJobs.asGroup("each record takes 4 minutes")}},
-	{"act now: Group g falls behind", tooSlow.asGroup("a member has half of the necessary speed"), []situation{
+	{"notice: Group g: worker-1 at h has committed nothing in t/1 for 1 minute, and the lag there has grown to",
+		hungPartition, []situation{
+			group("one of a member's partitions is idle", []application{steady, idle})}},
+	{"notice: Group g: worker-1 at h has committed nothing for 1 minute, and the lag of its partitions .* 100",
+		hangingAtEnd.asGroup("a member hangs, and no more records arrive"), []situation{
+			draining.asGroup("a member drains a backlog")}},
+	{"notice: Group g: .* Records also wait for 1 other member",
+		group("both members hang", []application{hanging}, []application{hanging}), nil},
+	{"notice: Group g falls behind", tooSlow.asGroup("a member has half of the necessary speed"), []situation{
 		bursts.asGroup("records arrive in bursts"),
 		hanging.with(otherTopic).asGroup("the group has moved to another topic")}},
-	{"notice: Group g has no members", crashed.asGroup("the members have crashed"), []situation{
-		hourlyJob.asGroup("a group runs hourly")}},
-	{"act now: The queue q is stuck", hanging.asQueue("the only worker hangs"), []situation{
-		steady.asQueue("a worker keeps up"), idle.asQueue("no messages arrive"),
-		retrying.asQueue("messages wait for their next attempt")}},
-	{"notice: The queue q is stuck", hangingAtEnd.asQueue("the worker hangs, and no more messages arrive"), []situation{
-		longJobs.asQueue("each job takes 4 minutes"), oneLongJob.asQueue("one job takes half an hour")}},
-	{"notice: The queue q has acknowledged nothing", crashed.asQueue("the worker's lock has expired"), []situation{
-		hourlyJob.asQueue("a worker runs hourly")}},
+	{"notice: Group g has no members", crashed.asGroup("the members have crashed"), nil},
+	{"act now: The queue q has acknowledged nothing for 5 minutes. Its workers hold 1 message, and its backlog has grown",
+		hanging.asQueue("the only worker hangs"), []situation{
+			steady.asQueue("a worker keeps up"), idle.asQueue("no messages arrive"),
+			retrying.asQueue("messages wait for their next attempt")}},
+	{"notice: The queue q has acknowledged nothing for 1 minute. Its workers hold 1 message, and its backlog is 100",
+		hangingAtEnd.asQueue("the worker hangs, and no more messages arrive"), []situation{
+			oneLongJob.asQueue("one job takes half an hour")}},
+	{"notice: The queue q has acknowledged nothing for 1 minute, and its backlog has grown",
+		crashed.asQueue("the worker's lock has expired"), nil},
+	{"notice: The queue q holds .* no worker takes any", stoppedBehindDelay, nil},
 	{"notice: Dead-letter queue q holds", oneLetter.asDeadLetters("one dead letter arrives"), []situation{
 		handled.asDeadLetters("workers take the dead letters")}},
 	{"act now: Dead-letter queue q .* keeps growing", letters.asDeadLetters("dead letters keep arriving"), []situation{
@@ -80,18 +132,21 @@ var verdicts = []struct {
 	{"FlotillaGroupBehind", tooSlow.asGroup("a member has half of the necessary speed"), []situation{
 		draining.asGroup("a group drains a backlog")}},
 	{"FlotillaGroupBehind", crashed.asGroup("the members have crashed"), []situation{
-		hourlyJob.asGroup("a group runs hourly")}},
+		idle.asGroup("no records arrive")}},
+	{"FlotillaGroupBehind", hungMember, []situation{steady.asGroup("a member keeps up")}},
+	{"FlotillaGroupBehind", hungPartition, []situation{steady.asGroup("a member keeps up")}},
 	{"FlotillaGroupBehind", metrics("a group reads a week of history, and then crashes",
 		"consumergroup_lag_seconds 0x159 604800-30240x20 0x19 0+60x60", "consumergroup_lag 0x159 1000-50x20 0x19 0+9x60"),
-		[]situation{hourlyJob.asGroup("a group runs hourly")}},
+		[]situation{steady.asGroup("a member keeps up")}},
 	{"FlotillaBacklogOld", hangingAtEnd.asQueue("the worker hangs"), []situation{
 		draining.asQueue("a worker drains a backlog")}},
 	{"FlotillaBacklogGrowing", tooSlow.asQueue("a worker has half of the necessary speed"), []situation{
-		hourlyJob.asQueue("a worker runs hourly"), bursts.asQueue("messages arrive in bursts")}},
+		bursts.asQueue("messages arrive in bursts")}},
 	{"FlotillaBacklogGrowing", metrics("workers drain a million messages, and then crash",
 		`reader_backlog_messages{kind="queue"} 0x159 1000000-50000x20 0x19 0+1000x60`,
 		`reader_backlog_age_seconds{kind="queue"} 0x159 0+60x20 0x19 0+60x60`), []situation{
-		hourlyJob.asQueue("a worker runs hourly")}},
+		steady.asQueue("a worker keeps up")}},
+	{"FlotillaBacklogOld", stoppedBehindDelay, []situation{steady.asQueue("a worker keeps up")}},
 	{"FlotillaDeadLetters", metrics("dead letters overflow a full queue",
 		`reader_backlog_messages{kind="dead-letter-queue"} 0x139 1000x120`,
 		`reader_backlog_age_seconds{kind="dead-letter-queue"} 0x139 100x120`), []situation{
@@ -168,17 +223,75 @@ func tableBacklog(bytes int) situation {
 
 func isAlert(verdict string) bool { return strings.HasPrefix(verdict, "Flotilla") }
 
+// findingsOf also checks the words of each notice.
+func findingsOf(t *testing.T, s situation) []finding {
+	found := s.play().findings
+	for _, f := range found {
+		text := f.What + f.Next
+		advises := strings.Contains(text, "restart") || strings.Contains(text, "redrive")
+		if strings.Contains(text, "stuck") || advises && !f.Urgent {
+			t.Fatalf("%s: %s %s", s.name, f, f.Next)
+		}
+	}
+	return found
+}
+
 func TestFindings(t *testing.T) {
 	for _, v := range verdicts {
 		if !isAlert(v.verdict) {
-			raised := slices.Sorted(maps.Keys(v.raising.play().findings))
-			if !slices.ContainsFunc(raised, regexp.MustCompile("^"+v.verdict).MatchString) {
-				t.Errorf("%s: %q is missing from %.3q", v.raising.name, v.verdict, raised)
+			raised, want := findingsOf(t, v.raising), regexp.MustCompile("^"+v.verdict)
+			if !slices.ContainsFunc(raised, func(f finding) bool { return want.MatchString(f.String()) }) {
+				t.Errorf("%s: %q is missing from %s", v.raising.name, v.verdict, raised[:min(len(raised), 1)])
 			}
 		}
 		for _, s := range v.healthy {
-			if raised := slices.Sorted(maps.Keys(s.play().findings)); len(raised) > 0 {
+			if raised := s.play().findings; len(raised) > 0 {
 				t.Errorf("%s: a false alarm: %s", s.name, raised[0])
+			}
+		}
+	}
+}
+
+func isUrgent(f finding) bool { return f.Urgent }
+
+func TestOnlyNotices(t *testing.T) {
+	for _, s := range slices.Concat(innocent, neverUrgent) {
+		raised := findingsOf(t, s)
+		if len(raised) == 0 {
+			t.Errorf("%s: there is no notice", s.name)
+		}
+		if i := slices.IndexFunc(raised, isUrgent); i >= 0 {
+			t.Errorf("%s: after %v: %s", s.name, raised[i].at, raised[i])
+		}
+	}
+}
+
+// Neither the traffic beside a fault nor the pauses before it may delay its finding, or end it.
+func TestFindingsComeOnTimeAndStay(t *testing.T) {
+	paused := application{arrive: trickle, finish: every(4*time.Minute, 1_000_000).then(never), running: always}
+	const lastCommit = fault - 4*time.Minute
+	for _, c := range []struct {
+		situation
+		since  time.Duration
+		urgent bool
+	}{
+		{hungMember, fault, true}, {repeatingMember, fault, true}, {hungPartition, fault, false},
+		{hanging.with(olderCoordinator).asGroup("the coordinator runs 0.8.0"), fault, false},
+		{hanging.asQueue("a worker hangs"), fault, true},
+		{paused.asGroup("a member hangs after long pauses"), lastCommit, true},
+		{paused.asQueue("a worker hangs after long pauses"), lastCommit, true},
+	} {
+		byTime := map[time.Duration]finding{}
+		for _, f := range c.play().findings {
+			byTime[f.at] = f
+		}
+		for waited := 2 * step; c.since+waited <= lasting; waited += step {
+			f, found := byTime[c.since+waited]
+			early, late := waited < 70*time.Second, waited >= 80*time.Second
+			soon, due := waited < 295*time.Second || !c.urgent, waited >= 305*time.Second && c.urgent
+			if found && early || !found && late || f.Urgent && soon || !f.Urgent && due {
+				t.Errorf("%s: after %v: %s", c.name, waited, f)
+				break
 			}
 		}
 	}
@@ -229,6 +342,9 @@ func TestAlerts(t *testing.T) {
 		for _, s := range v.healthy {
 			check(s, "%s", "", "[]")
 		}
+	}
+	for _, s := range append(innocent, sinkWithRareCommits) {
+		check(s, "%s", "", "[]")
 	}
 	dir := t.TempDir()
 	for name, content := range map[string]string{

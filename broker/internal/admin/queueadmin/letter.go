@@ -39,6 +39,10 @@ func Reason(d *api.Delivery) string {
 	return string(reason)
 }
 
+// Failed reports whether a message is a dead letter for another reason than its expiry. Applications let messages
+// expire into a queue in order to delay them.
+func Failed(d *api.Delivery) bool { return Source(d) != "" && Reason(d) != string(mq.Expired) }
+
 // SourceDeliveries returns how often a dead letter claims to have been delivered by its source queue, or 0 if it does
 // not say. A dead-letter exchange records no such count.
 func SourceDeliveries(d *api.Delivery) int {

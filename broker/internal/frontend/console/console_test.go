@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
-	"github.com/flotilla-log/flotilla/broker/internal/admin/overview"
 )
 
 func TestContent(t *testing.T) {
@@ -49,28 +48,6 @@ func TestTrends(t *testing.T) {
 func TestGroupsThatKeepUp(t *testing.T) {
 	if got := trendOf([]int64{0, 100, 200, 300}, 3*time.Second); got.Grows || got.Text != "keeping up" {
 		t.Errorf("%+v", got)
-	}
-}
-
-// A member is not blamed for the time before it came.
-func TestQuietMembers(t *testing.T) {
-	now := time.UnixMilli(1_800_000_000_000)
-	ago := func(d time.Duration) time.Time { return now.Add(-d) }
-	for _, c := range []struct {
-		since     time.Time
-		commit    int64
-		lag, want time.Duration
-	}{
-		{ago(time.Hour), ago(30 * time.Minute).UnixMilli(), 20 * time.Minute, 20 * time.Minute},
-		{ago(time.Hour), ago(10 * time.Minute).UnixMilli(), 20 * time.Minute, 10 * time.Minute},
-		{ago(5 * time.Minute), -1, 20 * time.Minute, 5 * time.Minute},
-		{time.Time{}, -1, 20 * time.Minute, 20 * time.Minute}, // an older broker does not say since when
-		{ago(time.Hour), -1, api.LagTimeUnknown, api.LagTimeUnknown},
-	} {
-		o := api.GroupOffset{LagTime: c.lag, OffsetCommit: api.OffsetCommit{CommitTime: c.commit}}
-		if got := overview.QuietFor(&api.GroupMember{Since: c.since}, &o, now); got != c.want {
-			t.Errorf("%+v: %v", c, got)
-		}
 	}
 }
 

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -109,7 +108,7 @@ type groupView struct {
 	Charts  []chart
 	Members []memberRow
 	Shown   []api.GroupOffset
-	Stuck   []trouble
+	Notes   []trouble
 	Command string
 	Pager
 }
@@ -126,7 +125,8 @@ func groupPage(q *request) (any, string, error) {
 	if err != nil {
 		return nil, name, err
 	}
-	series, err := overview.GroupHistory(q.Context(), whole(q.broker), name)
+	series, err := q.broker.History(q.Context(),
+		api.HistoryRequest{Type: api.ResourceGroup, Name: name, Points: api.HistoryPoints})
 	if err != nil {
 		return nil, name, err
 	}
@@ -139,9 +139,19 @@ func groupPage(q *request) (any, string, error) {
 	for i := range v.Members {
 		byMember[v.Members[i].MemberID] = &v.Members[i]
 	}
-	stuck, blocked := map[string]*trouble{}, blockersOf(q, d.Offsets)
-	v.Stuck = blocked.troubles(d.Offsets)
-	quietMembers := overview.StuckMembers(&d, series, time.Now())
+	blocked := blockersOf(q, d.Offsets)
+	v.Notes = blocked.troubles(d.Offsets)
+	for _, m := range overview.QuietMembers(&d, time.Now()) {
+		t := trouble{What: m.What, Next: "That consumer's log may say why."}
+		for _, o := range m.Partitions {
+			if _, waits := blocked.at(&o); !waits {
+				t.Where = append(t.Where, placeOf(o.Topic, o.Partition))
+			}
+		}
+		if len(t.Where) > 0 {
+			v.Notes = append(v.Notes, t)
+		}
+	}
 	for _, o := range d.Offsets {
 		v.Lag, v.Time = overview.Add(v.Lag, o.Lag), overview.Larger(v.Time, o.LagTime.Truncate(time.Millisecond))
 		m := byMember[o.MemberID]
@@ -149,31 +159,11 @@ func groupPage(q *request) (any, string, error) {
 			continue
 		}
 		m.Lag, m.Time = overview.Add(m.Lag, o.Lag), overview.Larger(m.Time, o.LagTime)
-		quiet := quietMembers[m.MemberID]
-		if _, waits := blocked.at(&o); waits || quiet == 0 || o.LagTime < quiet {
-			continue
-		}
-		t := stuck[m.MemberID]
-		if t == nil {
-			who := cmp.Or(m.InstanceID, m.ClientID, m.MemberID)
-			t = &trouble{
-				What: fmt.Sprintf("%s at %s has committed nothing for %s despite lag.", who, hostOfMember(m.ClientHost),
-					durationOf(quiet.Truncate(time.Minute))),
-				Next: "Check that consumer: it may be stuck on a record or failing repeatedly.",
-			}
-			stuck[m.MemberID] = t
-		}
-		t.Where = append(t.Where, placeOf(o.Topic, o.Partition))
 	}
 	lag := endingAt(h.sum(api.Lag, nil), v.Lag)
 	v.Trend = trendOf(lag, v.Time)
 	v.Charts = []chart{q.chart("Lag in records", lag, inCount),
 		q.chart("Lag in time", endingAt(h.most(api.LagTime, nil), v.Time.Milliseconds()), inMilliseconds)}
-	for _, m := range v.Members {
-		if t := stuck[m.MemberID]; t != nil {
-			v.Stuck = append(v.Stuck, *t)
-		}
-	}
 	v.Shown, v.Pager = choose(q, d.Offsets,
 		func(o api.GroupOffset) string { return placeOf(o.Topic, o.Partition) })
 	return v, name, nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -125,7 +126,7 @@ func queuePage(q *request) (any, string, error) {
 	v.Setup = setupOf(q, &d, list)
 	linkMessages(q, d.Ref(), list, v.Messages)
 	switch {
-	case v.Letters:
+	case v.Letters && slices.ContainsFunc(list, func(m api.Delivery) bool { return queueadmin.Failed(&m) }):
 		v.Troubles = append(v.Troubles, trouble{
 			What: "This queue holds dead letters.",
 			Next: "The list of messages gives the reasons. After fixing the cause, redrive them: " +

@@ -1,11 +1,6 @@
 package mqmodule
 
-import (
-	"slices"
-
-	"github.com/flotilla-log/flotilla/broker/internal/module"
-	"github.com/flotilla-log/flotilla/broker/internal/mq"
-)
+import "github.com/flotilla-log/flotilla/broker/internal/mq"
 
 // deadLetterRoute is an exchange that gets dead letters. Unless keyed is set, they keep their own routing keys.
 type deadLetterRoute struct {
@@ -14,10 +9,9 @@ type deadLetterRoute struct {
 	keyed    bool
 }
 
-// deadLetterTopics returns the topics of the queues that dead-letter exchanges lead to. It leaves out retry loops, in
-// which two queues pass their dead letters to each other, and the message TTL of one starts the next attempt. Without a
-// TTL, the dead letters stay until somebody rejects them. It also returns the loops that have a queue without a TTL.
-func deadLetterTopics(d *mq.Definitions) (map[string]bool, []module.RetryLoop) {
+// deadLetterTopics returns the topics of the queues that dead-letter exchanges lead to, and whether dead letters end
+// there. It leaves out a queue whose message TTL sends them back, because they only wait there for their next attempt.
+func deadLetterTopics(d *mq.Definitions) map[string]bool {
 	routes, exchanges := deadLetterRoutes(d.Queues), exchangesOf(d)
 	targets := map[deadLetterRoute]map[string]bool{}
 	for _, r := range routes {
@@ -25,42 +19,29 @@ func deadLetterTopics(d *mq.Definitions) (map[string]bool, []module.RetryLoop) {
 			targets[r] = exchanges.topicsBehind(r)
 		}
 	}
-	topics, hasTTL := map[string]bool{}, map[string]bool{}
+	topics := map[string]bool{}
+	follows := map[[2]deadLetterRoute][]string{} // the queues behind the first route that have the second
+	for r, reached := range targets {
+		for topic := range reached {
+			next, passesOn := routes[topic]
+			topics[topic] = !passesOn || targets[next][topic] // a policy for all queues leads the last one to itself
+			if passesOn && next != r {
+				follows[[2]deadLetterRoute{r, next}] = append(follows[[2]deadLetterRoute{r, next}], topic)
+			}
+		}
+	}
+	hasTTL := map[string]bool{}
 	for i := range d.Queues {
 		hasTTL[d.Queues[i].Name.Topic()] = d.Queues[i].Settings.MessageTTL != mq.Unlimited
 	}
-	between := map[[2]deadLetterRoute]module.RetryLoop{} // the queues behind the first route that have the second
-	for r, reached := range targets {
-		for topic := range reached {
-			topics[topic] = true
-			next, ok := routes[topic]
-			if !ok || next == r {
-				continue
+	for pair, queues := range follows {
+		for _, topic := range queues {
+			if hasTTL[topic] && follows[[2]deadLetterRoute{pair[1], pair[0]}] != nil {
+				delete(topics, topic)
 			}
-			pair := [2]deadLetterRoute{r, next}
-			queues := between[pair]
-			if hasTTL[topic] {
-				queues.WithTTL = append(queues.WithTTL, topic)
-			} else {
-				queues.WithoutTTL = append(queues.WithoutTTL, topic)
-			}
-			between[pair] = queues
 		}
 	}
-	var loops []module.RetryLoop
-	for pair, queues := range between {
-		back, closed := between[[2]deadLetterRoute{pair[1], pair[0]}]
-		if !closed || len(queues.WithTTL) == 0 {
-			continue
-		}
-		for _, topic := range slices.Concat(queues.WithTTL, back.WithoutTTL) {
-			delete(topics, topic)
-		}
-		if len(back.WithoutTTL) > 0 {
-			loops = append(loops, module.RetryLoop{WithTTL: queues.WithTTL, WithoutTTL: back.WithoutTTL})
-		}
-	}
-	return topics, loops
+	return topics
 }
 
 // deadLetterRoutes returns the routes by the topics of their queues.

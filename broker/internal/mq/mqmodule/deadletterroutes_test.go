@@ -2,35 +2,36 @@ package mqmodule
 
 import (
 	"maps"
-	"slices"
 	"testing"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 )
 
-func TestRetryLoopsAreNoDeadLetterQueues(t *testing.T) {
+func TestTargetsOfDeadLetters(t *testing.T) {
 	// Each queue is bound to the exchange of its own name, and names the exchange of its dead letters. Only the queue
-	// "wait" has a TTL.
+	// "ttl" has a TTL.
+	type queues = map[string]string
+	type targets = map[string]bool
 	for name, c := range map[string]struct {
-		queues map[string]string
-		want   []string
+		queues queues
+		want   targets
 	}{
-		"a dead-letter queue":           {map[string]string{"work": "dead", "dead": ""}, []string{"dead"}},
-		"a policy for all queues":       {map[string]string{"work": "dead", "dead": "dead"}, []string{"dead"}},
-		"a retry loop":                  {map[string]string{"work": "wait", "wait": "work"}, nil},
-		"a chain that leads to its end": {map[string]string{"work": "a", "a": "b", "b": ""}, []string{"a", "b"}},
-		"a way back without a TTL": {
-			map[string]string{"work": "dead", "dead": "work"}, []string{"dead", "work"}},
+		"a dead-letter queue":              {queues{"work": "dead", "dead": ""}, targets{"dead": true}},
+		"a policy for all queues":          {queues{"work": "dead", "dead": "dead"}, targets{"dead": true}},
+		"a policy with a TTL for all":      {queues{"work": "ttl", "ttl": "ttl"}, targets{"ttl": true}},
+		"a TTL that leads back":            {queues{"work": "ttl", "ttl": "work"}, targets{"work": false}},
+		"a TTL that leads to a last queue": {queues{"work": "ttl", "ttl": "b", "b": ""}, targets{"ttl": false, "b": true}},
+		"a way back without a TTL":         {queues{"work": "dead", "dead": "work"}, targets{"dead": false, "work": false}},
 		"a retry loop beside a dead-letter queue": {
-			map[string]string{"work": "wait", "wait": "work", "other": "dead", "dead": ""}, []string{"dead"}},
+			queues{"work": "ttl", "ttl": "work", "other": "dead", "dead": ""}, targets{"work": false, "dead": true}},
 	} {
 		var d mq.Definitions
 		for queue, exchange := range c.queues {
 			var q mq.Queue
 			q.Name = mq.Name{VHost: "/", Name: queue}
 			q.Settings.MessageTTL = mq.Unlimited
-			if queue == "wait" {
+			if queue == "ttl" {
 				q.Settings.MessageTTL = time.Minute
 			}
 			if exchange != "" {
@@ -39,10 +40,8 @@ func TestRetryLoopsAreNoDeadLetterQueues(t *testing.T) {
 			d.Queues = append(d.Queues, q)
 			d.Bindings = append(d.Bindings, mq.Binding{VHost: "/", Source: queue, Destination: queue})
 		}
-		topics, _ := deadLetterTopics(&d)
-		got := slices.Sorted(maps.Keys(topics))
-		if !slices.Equal(got, c.want) {
-			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		if got := deadLetterTopics(&d); !maps.Equal(got, c.want) {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}
 }

@@ -106,15 +106,14 @@ func (*Module) AlterReader(_ context.Context, c module.ReaderChange) error {
 
 // DeadLetterTopics implements module.DeadLetterRouter. It returns the durable queues that are bound to a dead-letter
 // exchange, directly or through other exchanges. If all dead letters have one routing key, only the bindings of a
-// direct exchange with that key count. Retry loops are left out.
-func (m *Module) DeadLetterTopics(ctx context.Context) (map[string]bool, []module.RetryLoop, error) {
+// direct exchange with that key count.
+func (m *Module) DeadLetterTopics(ctx context.Context) (map[string]bool, error) {
 	if m.host.Route.Metadata.Latest().Topic(mq.RegistryTopic) == nil {
-		return nil, nil, nil
+		return nil, nil
 	}
 	d, err := m.topology.DescribeTopology(ctx, mq.Scope{})
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	topics, loops := deadLetterTopics(&d)
-	return topics, loops, nil
+	return deadLetterTopics(&d), nil
 }

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
-	"github.com/flotilla-log/flotilla/broker/internal/module"
 	"github.com/flotilla-log/flotilla/broker/internal/readers"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/metadata"
@@ -48,20 +48,21 @@ func (m *Service) ListConcerns(ctx context.Context, _ readers.ConcernsRequest) (
 	return out, nil
 }
 
-// waitingReaders lists a stalled dead-letter queue only once.
+// waitingReaders lists a queue only once: for its failures if it has some, and otherwise for its stall.
 func (m *Service) waitingReaders(ctx context.Context, s *metadata.State) (deadLetters, stalled []readers.Entry) {
 	var wg panics.WaitGroup
 	wg.Go(func() { stalled = m.stalledReaders(ctx, s) })
 	wg.Go(func() { deadLetters = m.idleDeadLetters(ctx, s) })
 	wg.Wait()
-	listed := map[string]bool{}
+	failures, stalls := map[api.QueueRef]bool{}, map[api.QueueRef]bool{}
 	for _, e := range deadLetters {
-		listed[e.Topic] = true
+		failures[e.QueueRef()] = e.Failures
 	}
-	stalled = slices.DeleteFunc(stalled, func(e readers.Entry) bool {
-		return e.Kind == readers.Queue && listed[e.Topic]
-	})
-	return deadLetters, stalled
+	for _, e := range stalled {
+		stalls[e.QueueRef()] = true
+	}
+	return slices.DeleteFunc(deadLetters, func(e readers.Entry) bool { return !e.Failures && stalls[e.QueueRef()] }),
+		slices.DeleteFunc(stalled, func(e readers.Entry) bool { return failures[e.QueueRef()] })
 }
 
 func pausedReaders(s *metadata.State) (refs []ref) {
@@ -91,60 +92,37 @@ func pausedReaders(s *metadata.State) (refs []ref) {
 func (m *Service) idleDeadLetters(ctx context.Context, s *metadata.State) (entries []readers.Entry) {
 	routing, cancel := context.WithTimeout(ctx, concernsWait)
 	defer cancel()
-	routed, loops, _ := m.host.Modules.DeadLetterRouter.DeadLetterTopics(routing)
-	looped := map[string]bool{}
-	for _, loop := range loops {
-		for _, topic := range slices.Concat(loop.WithTTL, loop.WithoutTTL) {
-			looped[topic] = true
-		}
-	}
+	routed, _ := m.host.Modules.DeadLetterRouter.DeadLetterTopics(routing)
 	var topics []*metadata.Topic
 	var refs []ref
 	for name, t := range s.AllTopics() {
-		if !t.Internal && (routed[name] || looped[name] || s.MayGetDeadLetters(name)) && hasWorkers(s, t) {
+		_, isRouted := routed[name]
+		if !t.Internal && (isRouted || s.MayGetDeadLetters(name)) && hasWorkers(s, t) {
 			topics = append(topics, t)
 			refs = append(refs, ref{Topic: name})
 		}
 	}
 	ctx, cancel = context.WithTimeout(ctx, concernsWait)
 	defer cancel()
-	measures := m.survey.measure(ctx, topics, refs, question{LocalOnly: true}).measures
-	inLoops := deadLetterQueuesOf(loops, measures)
-	for r, found := range measures {
-		isDeadLetterQueue := routed[r.Topic] || inLoops[r.Topic] || s.MayGetDeadLetters(r.Topic)
-		if isDeadLetterQueue && found.unattended() {
+	for r, found := range m.survey.measure(ctx, topics, refs, question{LocalOnly: true, Deaths: true}).measures {
+		// An exchange also routes ordinary messages, so only a setting makes dead letters of those that give no reason.
+		failures := found.Death.isFailure(s.MayGetDeadLetters(r.Topic))
+		if found.unattended() && (failures || !found.young()) {
 			entries = append(entries,
-				readers.Entry{Topic: r.Topic, Kind: readers.Queue, Name: r.Topic, Backlog: found.Backlog})
+				readers.Entry{Topic: r.Topic, Kind: readers.Queue, Name: r.Topic, Backlog: found.Backlog, Failures: failures})
 		}
 	}
 	slices.SortFunc(entries, func(a, b readers.Entry) int {
-		return cmp.Or(cmp.Compare(b.Backlog, a.Backlog), cmp.Compare(a.Topic, b.Topic))
+		return cmp.Or(trueFirst(a.Failures, b.Failures), cmp.Compare(b.Backlog, a.Backlog), cmp.Compare(a.Topic, b.Topic))
 	})
 	return entries
 }
 
-// deadLetterQueuesOf returns the queues without a TTL of those loops in which workers read a queue with a TTL.
-func deadLetterQueuesOf(loops []module.RetryLoop, measures map[ref]*measure) map[string]bool {
-	hasDelivered := func(topic string) bool {
-		found := measures[ref{Topic: topic}]
-		return found != nil && found.Rates.Deliveries().Total > 0
-	}
-	queues := map[string]bool{}
-	for _, loop := range loops {
-		if !slices.ContainsFunc(loop.WithTTL, hasDelivered) {
-			continue
-		}
-		for _, topic := range loop.WithoutTTL {
-			queues[topic] = true
-		}
-	}
-	return queues
-}
+func (m *measure) young() bool { return m.AgeMs >= 0 && m.AgeMs < readers.NoticeAfter.Milliseconds() }
 
-// unattended is false for a queue whose workers have just finished their messages, or come for them every minute. Such
-// a queue often gets its work as the dead letters of another, which delays them.
+// unattended is false for a queue whose workers have just finished their messages, or come for them every minute.
 func (m *measure) unattended() bool {
 	deliveries := m.Rates.Deliveries()
-	awaitsWorker := deliveries.Total > 0 && m.AgeMs >= 0 && m.AgeMs < readers.StuckAfter.Milliseconds()
+	awaitsWorker := deliveries.Total > 0 && m.young()
 	return m.Backlog > 0 && m.InFlight == 0 && deliveries.PerSecond == 0 && !awaitsWorker
 }

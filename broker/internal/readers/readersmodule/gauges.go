@@ -37,8 +37,9 @@ type gauges struct {
 	last    atomic.Pointer[surveyed]
 
 	// Only run uses these.
-	routed map[string]bool // the last result of router
-	paces  map[ref]*readers.Pace
+	routed   map[string]bool  // the last result of router
+	deaths   map[string]death // by topic, the worst that this broker has seen
+	progress map[ref]*readers.Tracker
 }
 
 // surveyed is the result of one survey.
@@ -157,7 +158,7 @@ func (g *gauges) measure(ctx context.Context, attended bool) *surveyed {
 		}
 	}
 	if len(topics) == 0 || s.Level < feature.Readers {
-		g.paces = nil
+		g.progress = nil
 		return out
 	}
 	var refs []ref
@@ -167,6 +168,9 @@ func (g *gauges) measure(ctx context.Context, attended bool) *surveyed {
 	}
 	measures := g.survey.measure(ctx, topics, refs, question{LocalOnly: !attended}).measures
 	out.stalls = g.observe(measures, time.Now())
+	if attended {
+		g.findDeaths(ctx, s, topics, measures)
+	}
 	for r, m := range measures {
 		kind, name := r.identify(s)
 		if attended {
@@ -189,15 +193,36 @@ func (g *gauges) measure(ctx context.Context, attended bool) *surveyed {
 func (g *gauges) findDeadLetterRoutes(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, g.survey.route.CallTimeout)
 	defer cancel()
-	routed, _, err := g.router.DeadLetterTopics(ctx)
+	routed, err := g.router.DeadLetterTopics(ctx)
 	if err == nil {
 		g.routed = routed
 	}
 }
 
+// findDeaths remembers what the messages of each target of dead letters have said. So the labels of a series do not
+// change whenever its queue runs empty, and a queue with failures is not read again.
+func (g *gauges) findDeaths(ctx context.Context, s *metadata.State, topics []*metadata.Topic, sizes map[ref]*measure) {
+	deaths := map[string]death{}
+	var unsure []ref
+	for _, t := range topics {
+		r := ref{Topic: t.Name}
+		if _, routed := g.routed[t.Name]; !routed && !s.MayGetDeadLetters(t.Name) {
+			continue
+		}
+		deaths[t.Name] = g.deaths[t.Name]
+		if deaths[t.Name] != deathByFailure && sizes[r] != nil && sizes[r].Backlog > 0 {
+			unsure = append(unsure, r)
+		}
+	}
+	for r, m := range g.survey.measure(ctx, topics, unsure, question{LocalOnly: true, Deaths: true}).measures {
+		deaths[r.Topic] = max(deaths[r.Topic], m.Death)
+	}
+	g.deaths = deaths
+}
+
 // label returns the value of the label kind.
 func (g *gauges) label(s *metadata.State, topic string, kind readers.Kind) string {
-	if kind == readers.Queue && (g.routed[topic] || s.MayGetDeadLetters(topic)) {
+	if kind == readers.Queue && g.deaths[topic].isFailure(g.routed[topic] || s.MayGetDeadLetters(topic)) {
 		return deadLetterQueue
 	}
 	return string(kind)

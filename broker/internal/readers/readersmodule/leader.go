@@ -181,6 +181,9 @@ func (s *survey) measureIn(ctx context.Context, p led, sums []measure, q *questi
 		default:
 			part.AgeMs = ageOf(p.log, c.Oldest, ages)
 		}
+		if q.Deaths && part.Backlog > 0 {
+			part.Death = deathIn(p.log, c.Oldest, p.log.Offsets().Stable-1)
+		}
 		if q.Positions {
 			part.Positions = []position{{p.number, c.Oldest}}
 		}

@@ -13,7 +13,7 @@
 //	directory.go            the readers of many topics at once
 //	figures.go              one figure of many queues, by which a list is sorted
 //	stops.go, concerns.go   why a reader gets no messages, and which readers need attention
-//	stalls.go               the readers that make no progress
+//	stalls.go, deaths.go    the readers that make no progress, and why messages are dead letters
 //	trace.go                where one message is, with *_trace.go, transactions.go and deadletters.go
 package readersmodule
 

@@ -16,8 +16,8 @@ import (
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
 
-// The survey of the gauges also follows the pace of each reader that it measures. So a broker knows its stalled readers
-// from memory, and has at most readers.ListMax paces.
+// The survey of the gauges also follows the progress of the readers that it measures, at most readers.ListMax. So a
+// broker knows its stalled readers from memory.
 
 // methodStalls needs feature.ReaderStalls.
 var methodStalls = calls.Method[struct{}, []stalled]{Number: peercall.ReadersStalls,
@@ -28,7 +28,7 @@ var methodStalls = calls.Method[struct{}, []stalled]{Number: peercall.ReadersSta
 			calls.Int(f, &s.Backlog)
 			calls.Int(f, &s.For)
 			calls.Int(f, &s.InFlight)
-			calls.Bool(f, &s.Grows)
+			calls.Bool(f, &s.Urgent)
 		})
 	}}
 
@@ -38,18 +38,18 @@ type stalled struct {
 	Backlog int64
 }
 
-// observe returns the stalled readers of a survey, and forgets the paces of the readers that it lacks.
+// observe returns the stalled readers of a survey, and forgets the readers that it lacks.
 func (g *gauges) observe(measures map[ref]*measure, at time.Time) (found []stalled) {
-	paces := make(map[ref]*readers.Pace, len(measures))
+	followed := make(map[ref]*readers.Tracker, len(measures))
 	for r, m := range measures {
-		pace := cmp.Or(g.paces[r], new(readers.Pace))
-		paces[r] = pace
-		pace.Observe(m.observation(at))
-		if stall, ok := pace.Stall(); ok {
+		progress := cmp.Or(g.progress[r], new(readers.Tracker))
+		followed[r] = progress
+		progress.Observe(m.observation(at))
+		if stall, ok := progress.Stall(); ok {
 			found = append(found, stalled{r, stall, m.Backlog})
 		}
 	}
-	g.paces = paces
+	g.progress = followed
 	return found
 }
 
@@ -83,14 +83,25 @@ func (m *Service) stalledReaders(ctx context.Context, s *metadata.State) (entrie
 		for _, found := range a.Response {
 			for _, e := range m.entriesOf(s, []ref{found.ref}) {
 				e.Backlog, e.Stall = found.Backlog, found.Stall
+				e.Stall.Urgent = found.Urgent && found.For >= readers.UrgentAfter // 0.8.0 sets it earlier
 				entries = append(entries, e)
 			}
 		}
 	}
 	entries = slices.DeleteFunc(entries, func(e readers.Entry) bool { return e.Stops != 0 })
 	slices.SortFunc(entries, func(a, b readers.Entry) int {
-		return cmp.Or(cmp.Compare(min(b.Stall.InFlight, 1), min(a.Stall.InFlight, 1)),
+		return cmp.Or(trueFirst(a.Stall.Urgent, b.Stall.Urgent), trueFirst(a.Stall.InFlight > 0, b.Stall.InFlight > 0),
 			cmp.Compare(b.Backlog, a.Backlog), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Name, b.Name))
 	})
 	return entries
+}
+
+func trueFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	}
+	return 1
 }

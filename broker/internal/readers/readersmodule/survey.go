@@ -51,6 +51,8 @@ type question struct {
 	Filter readers.Filter
 	// LocalOnly leaves an age unknown if only the object store has its record.
 	LocalOnly bool
+	// Deaths asks a measurement why the messages are dead letters.
+	Deaths bool
 }
 
 // share has the partitions of a topic that one broker leads, and the readers to measure there.
@@ -79,6 +81,7 @@ type measure struct {
 	Positions                []position
 	Rates                    rate.Readings
 	Ready                    int64 // 0 from a broker without feature.ReaderStalls
+	Death                    death
 }
 
 type position struct {
@@ -93,6 +96,7 @@ func questionFields(f *calls.Fields, q *question) {
 	calls.String(f, &q.Filter.Text)
 	calls.String(f, &q.Filter.Kind)
 	calls.Bool(f, &q.LocalOnly)
+	calls.Bool(f, &q.Deaths)
 }
 
 func shareFields(f *calls.Fields, s *share) {
@@ -119,6 +123,7 @@ func answerFields(f *calls.Fields, a *answer) {
 		})
 		calls.Readings(f, &m.Rates)
 		calls.Int(f, &m.Ready)
+		calls.Int(f, &m.Death)
 	})
 	calls.List(f, &a.Topics, func(f *calls.Fields, o *outcome) {
 		calls.String(f, &o.Topic)
@@ -163,6 +168,7 @@ func (m *measure) add(part *measure) {
 	m.Backlog += part.Backlog
 	m.InFlight += part.InFlight
 	m.Ready += part.Ready
+	m.Death = max(m.Death, part.Death)
 	m.Rates = m.Rates.Plus(part.Rates)
 	m.AgeMs = older(m.AgeMs, part.AgeMs)
 	m.Positions = append(m.Positions, part.Positions...)
@@ -236,7 +242,7 @@ func (s *survey) ask(
 	var wg panics.WaitGroup
 	for leader, shares := range s.byLeader(topics, refs) {
 		wg.Go(func() {
-			a := s.askLeader(ctx, method, leader, question{shares, q.Cursors, q.Positions, q.Filter, q.LocalOnly})
+			a := s.askLeader(ctx, method, leader, question{shares, q.Cursors, q.Positions, q.Filter, q.LocalOnly, q.Deaths})
 			mu.Lock()
 			defer mu.Unlock()
 			found.add(&a)

@@ -3,16 +3,16 @@ package readers
 import "time"
 
 const (
-	// StuckAfter is the shortest time without progress that is reported. Kafka Connect commits once a minute.
-	StuckAfter = 75 * time.Second
-	// pausesRemembered is how long a pause counts as usual, unless it was longer than half of this.
-	pausesRemembered = time.Hour
+	// NoticeAfter is the shortest time without progress that is reported. Kafka Connect commits once a minute.
+	NoticeAfter = 75 * time.Second
+	// UrgentAfter is the time without progress that needs action. Kafka allows as much between two polls.
+	UrgentAfter = 5 * time.Minute
+	// GrowthWindow is how recently a backlog must have grown to need action. It is shorter than UrgentAfter, so that the
+	// arrival of one batch does not count.
+	GrowthWindow = 3 * time.Minute
 	// ageJitter is by how much the times of one message can differ between two surveys.
 	ageJitter = 2 * time.Second
 )
-
-// Patience returns how long a reader may make no progress, if it has continued after a pause of the usual length.
-func Patience(usual time.Duration) time.Duration { return max(StuckAfter, usual*3/2) }
 
 // Observation is the state of a queue or subscription at one time.
 type Observation struct {
@@ -29,44 +29,47 @@ func (o *Observation) hasWork() bool { return o.Ready+o.InFlight > 0 }
 
 func (o *Observation) oldest() time.Time { return o.At.Add(-time.Duration(o.AgeMs) * time.Millisecond) }
 
-// Stall describes a reader that has had work and made no progress for longer than is usual for it.
+// Stall describes a reader that has had work and made no progress for NoticeAfter.
 type Stall struct {
 	For      time.Duration
 	InFlight int64
-	// Grows is set if the backlog has grown meanwhile and messages wait for a worker. The backlog alone proves nothing,
-	// because Celery's workers take every task at once and hold it until it is due.
-	Grows bool
+	// Urgent is set if workers have held messages for UrgentAfter while others waited, and the backlog grows. The backlog
+	// alone proves nothing, because Celery's workers take every task at once and hold it until it is due.
+	Urgent bool
 }
 
-// Pace follows the progress of a queue or subscription. It learns the reader's longest pause, so that neither long jobs
-// nor a worker that runs every hour count as a stall. The zero value is ready.
-type Pace struct {
+// Tracker follows the progress of a queue or subscription. The zero value is ready.
+type Tracker struct {
 	// last is the latest observation, and since is the first one of the current pause.
 	last, since Observation
 	// served is set once a worker has taken a message.
-	served     bool
-	usual      time.Duration
-	usualUntil time.Time
+	served bool
+	// blocked is since when, in this pause, some messages are in flight and others ready. grown is when the backlog last
+	// grew.
+	blocked, grown time.Time
 }
 
 // Observe takes the next observation.
-func (p *Pace) Observe(o Observation) {
+func (p *Tracker) Observe(o Observation) {
 	progress := p.last.hasWork() && p.hasProgressed(&o)
-	if progress && p.served { // the wait for the first worker is no pause
-		p.notePause(o.At)
-	}
 	if o.Delivered > 0 || o.Delivered == Unknown && progress {
 		p.served = true
 	}
 	if progress || !p.last.hasWork() || !o.hasWork() {
-		p.since = o
+		p.since, p.blocked = o, o.At
+	}
+	if o.InFlight == 0 || o.Ready == 0 {
+		p.blocked = o.At
+	}
+	if o.Backlog > p.last.Backlog {
+		p.grown = o.At
 	}
 	p.last = o
 }
 
 // hasProgressed also counts messages that have expired or become dead letters. It does not count them while the workers
 // hold the same messages as before, because a queue with a TTL keeps shrinking beside a worker that hangs.
-func (p *Pace) hasProgressed(o *Observation) bool {
+func (p *Tracker) hasProgressed(o *Observation) bool {
 	switch {
 	case o.Finished != p.last.Finished:
 		return true
@@ -78,21 +81,15 @@ func (p *Pace) hasProgressed(o *Observation) bool {
 	return o.AgeMs >= 0 && p.since.AgeMs >= 0 && o.oldest().Sub(p.since.oldest()) > ageJitter
 }
 
-func (p *Pace) notePause(ended time.Time) {
-	pause := ended.Sub(p.since.At)
-	if pause >= p.usual || ended.After(p.usualUntil) {
-		p.usual, p.usualUntil = pause, ended.Add(max(pausesRemembered, 2*pause))
-	}
-}
-
 // Stall returns false unless messages wait in vain. A queue that has never had a worker is not stalled, and neither is
 // one that has no worker and gets no messages.
-func (p *Pace) Stall() (Stall, bool) {
+func (p *Tracker) Stall() (Stall, bool) {
 	grown, waiting := p.last.Backlog > p.since.Backlog, p.last.Ready > 0
-	s := Stall{For: p.last.At.Sub(p.since.At), InFlight: p.last.InFlight, Grows: grown && waiting}
-	if s.For < Patience(p.usual) {
+	s := Stall{For: p.last.At.Sub(p.since.At), InFlight: p.last.InFlight}
+	if s.For < NoticeAfter {
 		return Stall{}, false
 	}
+	s.Urgent = grown && p.last.At.Sub(p.grown) < GrowthWindow && p.last.At.Sub(p.blocked) >= UrgentAfter
 	if s.InFlight > 0 {
 		return s, grown || waiting
 	}

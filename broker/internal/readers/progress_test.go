@@ -6,7 +6,7 @@ import (
 )
 
 // The usual patterns are in the table of package overview.
-func TestPaceWithoutAcknowledgements(t *testing.T) {
+func TestProgressWithoutAcknowledgements(t *testing.T) {
 	for name, c := range map[string]struct {
 		at      func(second int64) Observation
 		stalled bool
@@ -36,7 +36,7 @@ func TestPaceWithoutAcknowledgements(t *testing.T) {
 				Finished: Unknown}
 		}, true},
 	} {
-		var p Pace
+		var p Tracker
 		for second := int64(0); second < 300; second += 5 {
 			o := c.at(second)
 			o.At = time.Unix(second, 0)
@@ -48,13 +48,18 @@ func TestPaceWithoutAcknowledgements(t *testing.T) {
 	}
 }
 
+// At each minute, the survey sees a task that has just arrived and is not yet delivered.
 func TestHeldTasksAreNoGrowingBacklog(t *testing.T) {
-	var p Pace
-	for second := int64(1); second < 180; second += 5 {
-		p.Observe(Observation{At: time.Unix(second, 0), Backlog: second, InFlight: second, AgeMs: 1000 * second,
-			Delivered: second})
-	}
-	if stall, stalled := p.Stall(); !stalled || stall.Grows {
-		t.Errorf("stalled: %t, %+v", stalled, stall)
+	var p Tracker
+	for second := int64(5); second < 3600; second += 5 {
+		o := Observation{At: time.Unix(second, 0), Backlog: second, InFlight: second, AgeMs: 1000 * second}
+		if second%60 == 0 {
+			o.InFlight, o.Ready = second-1, 1
+		}
+		o.Delivered = o.InFlight
+		p.Observe(o)
+		if stall, stalled := p.Stall(); stalled != (second >= 80) || stall.Urgent {
+			t.Fatalf("after %d s: stalled: %t, %+v", second, stalled, stall)
+		}
 	}
 }
