@@ -94,9 +94,11 @@ func (c *cluster) createTopicAtFirstBroker(ctx context.Context, name string, par
 	return errors.Join(append(refusals, err)...)
 }
 
-// javaReplay has twenty groups work slowly through a backlog whose partitions one broker leads.
+const replayGroups = 20
+
+// javaReplay has its groups work slowly through a backlog whose partitions one broker leads.
 func javaReplay(ctx context.Context, w *workload) error {
-	const groups, partitions, backlog, recordBytes = 20, 4, 2000, 10_000
+	const partitions, backlog, recordBytes = 4, 2000, 10_000
 	if err := w.createTopicAtFirstBroker(ctx, w.name, partitions); err != nil {
 		return err
 	}
@@ -105,7 +107,7 @@ func javaReplay(ctx context.Context, w *workload) error {
 		return err
 	}
 	readers := map[string]*reader{}
-	for i := range groups {
+	for i := range replayGroups {
 		group := fmt.Sprint(w.name, "-", i)
 		readers[group] = l.reader(group, storedOnce)
 	}
