@@ -79,7 +79,7 @@ func testJSONInput(t *inputTest) {
 	t.given("[\n1\n]\n", "produce formats --input-format lines", cli.ExitOK)
 	t.given("[2, 3]", "produce formats --input-format json", cli.ExitOK)
 	t.given("{\n}\nready\n", "produce formats", cli.ExitOK, "line 3: invalid JSON")
-	t.stored("formats", "=[ =1 =] =2 =3 ={} =ready ")
+	t.stored("formats", "=[ =1 =] =2 =3 ={ =} =ready ")
 	t.given("", "produce formats --input-format xml", cli.ExitUsage, "auto, lines or json")
 	t.given("", "produce formats --input-format json --csv", cli.ExitUsage, "cannot be combined")
 }

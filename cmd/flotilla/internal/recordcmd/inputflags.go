@@ -68,7 +68,7 @@ func (o *ProduceOptions) InputFlags() *pflag.FlagSet {
 	o.MaxLine = 1 << 20
 	fs.StringVarP(&o.file, "file", "f", "", "read this file; empty or -: standard input")
 	fs.StringVar(&o.inputFormat, "input-format", inputAuto,
-		"lines, or json for a record per value or array element; auto: lines, unless it is indented JSON")
+		"lines, or json for a record per value or array element; auto: lines, unless all input is JSON")
 	fs.Var(&o.MaxLine, "max-line-bytes", "reject longer lines and CSV rows")
 	fs.IntVar(&o.FromLine, "from-line", 1, "line number to start at, to resume an earlier run")
 	fs.StringVar(&o.OnError, "on-error", OnErrorStop, "action on a rejected line: stop or skip")

@@ -61,39 +61,15 @@ var piecesByInput = map[string]string{
 	"[INFO] a\n{\n}\n":       "1:[INFO] a 2:{ 3:} ",
 	"[1] a\n\n[2] b":         "1:[1] a 2: 3:[2] b ",
 	"[1, 2]\n\n{ }\n":        "1:[1, 2] 2: 3:{ } ",
-	"{\n}\n\nready\n":        "1:{} ! 3: 4:ready ",
-	"{}\n{\n}\n[1] a\n":      "1:{} 2:{} ! 4:[1] a ",
-	"[0]\n{\n}\nx\n":         "1:[0] ! 2:{ 3:} 4:x ",
+	"{\n}\n\nready\n":        "! 1:{ 2:} 3: 4:ready ",
+	"{}\n{\n}\n[1] a\n":      "1:{} ! 2:{ 3:} 4:[1] a ",
+	"\n[\ntext\n]\n":         "! 1: 2:[ 3:text 4:] ",
 	"{\"a\":1,\n{\"a\":2}\n": `! 1:{"a":1, 2:{"a":2} `,
+	"{":                      "! 1:{ ",
 
+	"[\n1,\n\"a": "2:1 line 3: invalid JSON: the input ends inside a value",
+	"{\n}\n{\n":  "1:{} line 3: invalid JSON: the input ends inside a value",
 	"[0]\n{\n" + strings.Repeat(" ", 99) + "\n\n\n\n": "1:[0] 2:{ 3:" + strings.Repeat(" ", 99) + " 4: 5: 6: ",
-}
-
-// piecesOfRefusedFiles has what a stream gives for input that is refused in a file.
-var piecesOfRefusedFiles = map[string]string{
-	"[\n{\n}\n]\nexported 1 record\n": "2:{} ! 5:exported 1 record ",
-	"[{\"a\":1},\n{}]\ndone\n":        `1:{"a":1} 2:{} ! 3:done `,
-	"\n[\ntext\n]\n":                  "! 1: 2:[ 3:text 4:] ",
-	"{":                               "! 1:{ ",
-	"[\n1,\n\"a":                      "2:1 line 3: invalid JSON: the input ends inside a value",
-	"{\n}\n{\n":                       "1:{} line 3: invalid JSON: the input ends inside a value",
-}
-
-// A redirected file has no name.
-func TestTheNameOfAFileDoesNotMatter(t *testing.T) {
-	for input, want := range piecesOfRefusedFiles {
-		for _, name := range []string{"", "a.json", "a.txt"} {
-			got := piecesOf(input, fileOptions(name, input))
-			if !strings.HasPrefix(got, "line ") || !strings.HasSuffix(got, useLines) {
-				t.Errorf("the file %q with %q gives %q", name, input, got)
-			}
-		}
-		synctest.Test(t, func(t *testing.T) {
-			if got := piecesOf(input, autoOptions()); got != want {
-				t.Errorf("the stream %q gives %q, want %q", input, got, want)
-			}
-		})
-	}
 }
 
 func TestPieces(t *testing.T) {
@@ -111,7 +87,7 @@ func TestPieces(t *testing.T) {
 		"[\n{},\n]\n": "invalid character ']'", "[\n{},\n{}\n": "ends inside", "{\n},\n{\n}": "invalid character ','",
 		"{\n" + strings.Repeat("\"a\":1,\n", 99): "--max-line-bytes", "// note\n{\n}\n": "--input-format lines",
 	} {
-		if got := piecesOf(input, fileOptions("", input)); !strings.HasPrefix(got, "line ") ||
+		if got := piecesOf(input, fileOptions("a.json", input)); !strings.HasPrefix(got, "line ") ||
 			!strings.Contains(got, want) {
 			t.Errorf("%q gives %q, want only an error with %q", input, got, want)
 		}
@@ -167,9 +143,9 @@ func TestPiecesBeyondTheLookahead(t *testing.T) {
 		rest, ending string
 	}{
 		{true, "", fmt.Sprintf("%d:{} ", elements+2)},
-		{true, "end", useLines},
+		{true, "end", fmt.Sprintf("%d:] %d:end ", elements+4, elements+5)},
 		{false, "", fmt.Sprintf("%d:{} ", elements+2)},
-		{false, "end", fmt.Sprintf("%d:{} line %d: invalid JSON", elements+2, elements+5)},
+		{false, "end", fmt.Sprintf("%d:{} ! %d:end ", elements+2, elements+5)},
 	} {
 		o := autoOptions()
 		if c.isFile {
@@ -188,9 +164,8 @@ func TestMistakeFarIntoAnArrayEndsTheInput(t *testing.T) {
 		for _, o := range []ProduceOptions{autoOptions(), fileOptions("", array)} {
 			o.MaxLine = 2000
 			got := piecesOf(array, o)
-			want := fmt.Sprintf("line %d: invalid JSON", elements+2)
-			stored, _, found := strings.Cut(got, want)
-			if !found || (stored == "") != (o.regular != nil) || strings.Contains(got, "! ") {
+			want := fmt.Sprintf(`x" line %d: invalid JSON`, elements+2)
+			if !strings.Contains(got, want) || strings.Contains(got, "! ") {
 				t.Errorf("the input ends with %q", got[len(got)-120:])
 			}
 		}
@@ -252,13 +227,10 @@ func isJSONSequence(text string) bool {
 	}
 }
 
-// FuzzPieces checks that a file is refused whole or read like a stream, that text keeps its lines, that a value in an
+// FuzzPieces checks that a file keeps its lines unless all of it is JSON, whole or cut off, that a value in an
 // array comes out whole, and that a stream which was taken for JSON keeps the lines from its first text on.
 func FuzzPieces(f *testing.F) {
 	for input := range piecesByInput {
-		f.Add(input)
-	}
-	for input := range piecesOfRefusedFiles {
 		f.Add(input)
 	}
 	f.Fuzz(checkPieces)
@@ -280,15 +252,8 @@ func checkPieces(t *testing.T, input string) {
 		piecesOf(input, fileOptions("", input))
 		return
 	}
-	got := piecesOf(input, fileOptions("", input))
-	isRefused := strings.HasPrefix(got, "line ") && !isJSONSequence(input)
-	synctest.Test(t, func(t *testing.T) {
-		if want := piecesOf(input, autoOptions()); got != want && !isRefused {
-			t.Errorf("the file gives %q, and the stream %q", got, want)
-		}
-	})
-	opens := func(line string) bool { return kindOf([]byte(line)) == openingLine }
-	if got != lines && !slices.ContainsFunc(strings.Split(input, "\n"), opens) {
+	got := strings.Replace(piecesOf(input, fileOptions("", input)), "! ", "", 1)
+	if got != lines && !isJSONSequence(input) && !strings.HasSuffix(got, errCutOff.Error()) {
 		t.Errorf("the file gives %q, want %q", got, lines)
 	}
 	stream := input + "\ntext\n" + input + "\n"

@@ -20,7 +20,7 @@ type jsonReader struct {
 	keepsLines  bool // no line is released
 
 	document    *jsonDocument // nil between documents
-	valueBytes  int           // of the values that the latest document has given
+	valueBytes  int           // of the values that the document has given
 	hadDocument bool
 	hadValue    bool // a value of a document has been read
 	hadEnd      bool // a document has been read to its end
@@ -65,6 +65,7 @@ func (j *jsonReader) read() (piece, error) {
 				return p, err
 			}
 			j.document, j.hadEnd = nil, true
+			j.valueBytes = 0
 			j.release(false)
 		}
 		line, err := j.lines.next()
@@ -77,7 +78,6 @@ func (j *jsonReader) read() (piece, error) {
 			return p, fmt.Errorf("line %d: %w", p.line, errNotJSON)
 		case kind != blankLine:
 			j.document, j.hadDocument = newJSONDocument(j.lines, line), true
-			j.valueBytes = 0
 		case j.lines.isFull():
 			j.release(false)
 		}

@@ -31,17 +31,17 @@ const checkedLinesMax = 1000
 
 const useLines = "to store each line as it is, pass --input-format lines"
 
-// pieceReader divides the input into lines or, if it is JSON, into values.
+// pieceReader divides the input into lines or, if the whole input is JSON, into values.
 //
 // A line that is a whole value is one piece either way, so the choice waits for the first other line. A regular file
-// is then checked to its end, and may be refused. A stream may have no end, so only the lookahead checks it. Where
-// input that is not refused stops being JSON, the rest is read as lines.
+// is then checked to its end. A stream may have no end, so only the lookahead checks it. If it stops being
+// JSON later, the rest is read as lines.
 type pieceReader struct {
 	options  *ProduceOptions
 	lines    lookahead
 	warnings io.Writer
 
-	isJSONFile bool // by its name, which adds a warning and never changes what is stored
+	isJSONFile bool // by its name
 	undecided  bool
 	isLog      bool        // a line has held a whole object or array, which an indenting program would have split
 	warned     bool        // that the input only begins like JSON
@@ -119,7 +119,7 @@ func (r *pieceReader) isWhole(line []byte) bool {
 }
 
 // readJSON goes over to lines where the input stops being JSON. A cut-off download still fails, which ends nothing.
-// So does a mistake in or after a large array, which is a damaged export and no log.
+// So does a mistake far into one array, which is a damaged export and no log.
 func (r *pieceReader) readJSON() (piece, error) {
 	p, err := r.json.next()
 	isCutOff := r.json.hadValue && errors.Is(err, errCutOff)
@@ -136,14 +136,17 @@ func (r *pieceReader) readJSON() (piece, error) {
 // decide chooses between lines and JSON. Its error refuses the input.
 func (r *pieceReader) decide() error {
 	r.undecided = false
-	atStart, isFile := r.lines.released == 0, r.options.regular != nil
+	atStart := r.lines.released == 0
 	first, probe, err := r.lookAhead()
-	spansLines, opens := probe.hadDocument, kindOf(first) == openingLine
+	spansLines := probe.hadDocument
 	isUnfinished := errors.Is(err, errLookaheadLimit) || errors.Is(err, errLineTooLong)
-	if spansLines && isUnfinished && isFile {
-		probe, err = r.checkFile()
+	isExport := probe.isInExport()
+	if spansLines && isUnfinished && r.options.regular != nil {
+		isExport, err = r.checkFile()
 		isUnfinished = false
 	}
+	claimsJSON := r.isJSONFile && atStart
+	isDamaged := probe.hadValue && errors.Is(err, errCutOff) || isExport
 	switch {
 	case r.isLog && (isUnfinished || errors.Is(err, errValueTooLong)):
 	case spansLines && (isUnfinished || err == io.EOF):
@@ -152,36 +155,23 @@ func (r *pieceReader) decide() error {
 		return err
 	case probe.passesText && probe.hadEnd: // as lines, the whole documents before the mistake would be rejected too
 		r.json = r.options.newJSONReader(&r.lines)
-	case !errors.Is(err, errNotJSON):
-	case isFile && atStart && opens && mustBeJSON(first, probe):
-		return fmt.Errorf("%w; correct the file or, %s", err, useLines)
-	case !r.isLog && keepsValues(probe, err): // readJSON meets the mistake after the whole values
+	case !r.isLog && isDamaged && !claimsJSON: // it fails after its whole values
 		r.json = r.options.newJSONReader(&r.lines)
-	case r.isJSONFile && atStart || spansLines || opens:
+	case !errors.Is(err, errNotJSON):
+	case claimsJSON && onlyBrackets.Match(first):
+		return fmt.Errorf("%w; correct the file or, %s", err, useLines)
+	case claimsJSON || spansLines || kindOf(first) == openingLine:
 		r.warned = true
 		cli.Printf(r.warnings, "warning: %v; each line is read by itself\n", err)
 	}
 	return nil
 }
 
-// keepsValues reports whether the values before a mistake become records. Options that reject text stop at the first
-// line of a small document with a mistake, so that nothing of it is stored.
-func keepsValues(probe *jsonReader, mistake error) bool {
-	isDamaged := errors.Is(mistake, errCutOff) || probe.isInExport()
-	return probe.hadValue && (isDamaged || !probe.passesText)
-}
-
-// mustBeJSON reports whether the mistake at which probe has stopped refuses a file whose first line opens a value. Text
-// may follow whole objects, because a log may begin with a service's configuration.
-func mustBeJSON(first []byte, probe *jsonReader) bool {
-	followsObjects := probe.hadEnd && probe.document == nil
-	return first[0] == '[' || string(first) == "{" && !followsObjects
-}
-
 var (
 	// preamble matches what people leave above JSON: a blank line, a comment or a Markdown fence.
 	preamble     = regexp.MustCompile("^($|//|/\\*|```)")
 	compactValue = regexp.MustCompile(`^\s*[\[{]\s*[^\s\]}]`)
+	onlyBrackets = regexp.MustCompile(`^[\[{ ]+$`)
 )
 
 // lookAhead returns the first unreleased line that is no preamble, the reader that has tried the lines, and the error
@@ -212,14 +202,15 @@ func (r *pieceReader) lookAhead() (first []byte, probe *jsonReader, _ error) {
 }
 
 // checkFile reads a regular file once more, and returns io.EOF if all of it is JSON.
-func (r *pieceReader) checkFile() (*jsonReader, error) {
+func (r *pieceReader) checkFile() (endsInExport bool, _ error) {
 	o := r.options
 	lines, err := newLineReader(o.regular, int(o.MaxLine), o.encoding)
 	if err != nil {
-		return &jsonReader{}, err
+		return false, err
 	}
 	reader := o.newJSONReader(&lookahead{lines: lines})
-	return reader, reader.check()
+	err = reader.check()
+	return reader.isInExport(), err
 }
 
 // newJSONReader lets text pass if the options reject each line that is no JSON. Reading all input as lines would then

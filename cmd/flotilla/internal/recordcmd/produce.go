@@ -72,10 +72,9 @@ const flushTimeout = 5 * time.Second
 
 const produceLong = `Produce one record per line of standard input or a file. gzip input is decompressed automatically.
 
-If the input begins with indented JSON, an object is one record, and an array gives one per element.
-A file, also one redirected with <, is refused before anything is stored if that JSON has a mistake or
-text follows its array. Otherwise, and in a pipe, the rest is read as lines from where the JSON ends, with
-a warning. JSON that is cut off, or a mistake after the first 1MiB of an array, ends the command.
+If the whole input is JSON, an indented object is one record, and an indented array gives one per element.
+A pipe is checked for one second or 4MiB. If it stops being JSON later, the rest is read as lines, with
+a warning. A mistake after the first 1MiB of an array always ends the command.
 --input-format lines never looks for JSON; json requires it, and also splits arrays on one line.
 
 Records have no key without --key, --key-json, --key-separator or --key-regex. The value is the
@@ -319,9 +318,6 @@ func RunProduce(ctx context.Context, a *cli.App, topic string, o ProduceOptions)
 	o.regular = regularFile(in)
 	if o.file == "" || o.file == "-" {
 		o.regular = regularFile(a.Stdin)
-	}
-	if o.regular != nil {
-		size = o.regular.Size()
 	}
 	if !signal.Ignored(syscall.SIGHUP) { // under nohup, the command outlives its terminal
 		var stop context.CancelFunc
