@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"os"
+	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"time"
@@ -80,6 +83,9 @@ func testJSONInput(t *inputTest) {
 	t.given("[2, 3]", "produce formats --input-format json", cli.ExitOK)
 	t.given("{\n}\nready\n", "produce formats", cli.ExitOK, "line 3: invalid JSON")
 	t.stored("formats", "=[ =1 =] =2 =3 ={ =} =ready ")
+	if runtime.GOOS == "linux" {
+		testRedirectedFile(t)
+	}
 	t.given("", "produce formats --input-format xml", cli.ExitUsage, "auto, lines or json")
 	t.given("", "produce formats --input-format json --csv", cli.ExitUsage, "cannot be combined")
 }
@@ -109,4 +115,30 @@ func testEditedDecoded(t *inputTest) {
 		t.given(edited, "produce edited --json", cli.ExitOK, "valueDecoded differs", "--value-subject")
 	}
 	t.given(`{"value":"v","valueDecoded":{"data":1}}`, "produce edited --json", cli.ExitOK, "valueDecoded is ignored")
+}
+
+func testRedirectedFile(t *inputTest) {
+	t.topic("redirected")
+	t.given("", "topic create redirected-jobs --set queue=true", cli.ExitOK)
+	for name, want := range map[string]int{"export.json": cli.ExitBadData, "app.log": cli.ExitOK} {
+		path := filepath.Join(t.TempDir(), name)
+		if err := os.WriteFile(path, []byte("[\n1\n]\ndone\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for _, command := range []string{"produce redirected", "queue send redirected-jobs"} {
+			for _, source := range []string{path, "-"} {
+				stdin, err := os.Open(path)
+				if err != nil {
+					t.Fatal(err)
+				}
+				var stderr strings.Builder
+				args := append(strings.Fields(command), "--brokers", t.brokers, "--file", source)
+				if got := run(t.Context(), args, stdin, io.Discard, &stderr); got != want {
+					t.Errorf("%s from %s as %q ends with %d, want %d: %s", command, name, source, got, want, &stderr)
+				}
+				_ = stdin.Close()
+			}
+		}
+	}
+	t.stored("redirected", strings.Repeat("=[ =1 =] =done ", 2))
 }

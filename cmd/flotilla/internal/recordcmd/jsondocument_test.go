@@ -143,7 +143,7 @@ func TestPiecesBeyondTheLookahead(t *testing.T) {
 		rest, ending string
 	}{
 		{true, "", fmt.Sprintf("%d:{} ", elements+2)},
-		{true, "end", fmt.Sprintf("%d:] %d:end ", elements+4, elements+5)},
+		{true, "end", fmt.Sprintf("%d:{} ! %d:end ", elements+2, elements+5)},
 		{false, "", fmt.Sprintf("%d:{} ", elements+2)},
 		{false, "end", fmt.Sprintf("%d:{} ! %d:end ", elements+2, elements+5)},
 	} {

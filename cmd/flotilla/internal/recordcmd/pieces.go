@@ -2,6 +2,7 @@ package recordcmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,11 +63,20 @@ func regularFile(in io.Reader) *io.SectionReader {
 	return io.NewSectionReader(f, at, info.Size()-at)
 }
 
+// redirectedName returns the name of the file that the shell has opened as standard input. Only Linux tells it.
+func redirectedName(stdin io.Reader) (name string) {
+	if f, ok := stdin.(*os.File); ok {
+		name, _ = os.Readlink(fmt.Sprint("/proc/self/fd/", f.Fd()))
+	}
+	return name
+}
+
 func (o *ProduceOptions) openPieces(in io.Reader, warnings io.Writer) (*pieceReader, error) {
-	ext := filepath.Ext(strings.TrimSuffix(strings.ToLower(o.file), ".gz"))
+	name := cmp.Or(o.redirected, o.file)
+	ext := filepath.Ext(strings.TrimSuffix(strings.ToLower(name), ".gz"))
 	if o.inputFormat == inputAuto && (ext == ".csv" || ext == ".tsv") {
 		cli.Printf(warnings, "warning: each line of %s becomes a record, including a header: pass --csv to "+
-			"store each row as a JSON object\n", o.file)
+			"store each row as a JSON object\n", name)
 	}
 	lines, err := newLineReader(in, int(o.MaxLine), o.encoding)
 	r := &pieceReader{options: o, lines: lookahead{lines: lines}, warnings: warnings, isJSONFile: ext == ".json",
@@ -76,7 +86,7 @@ func (o *ProduceOptions) openPieces(in io.Reader, warnings io.Writer) (*pieceRea
 	}
 	r.json = o.newJSONReader(&r.lines)
 	if o.regular != nil {
-		_, err = r.checkFile()
+		err = r.checkFile()
 		if err != io.EOF {
 			return r, err
 		}
@@ -140,13 +150,13 @@ func (r *pieceReader) decide() error {
 	first, probe, err := r.lookAhead()
 	spansLines := probe.hadDocument
 	isUnfinished := errors.Is(err, errLookaheadLimit) || errors.Is(err, errLineTooLong)
-	isExport := probe.isInExport()
-	if spansLines && isUnfinished && r.options.regular != nil {
-		isExport, err = r.checkFile()
-		isUnfinished = false
-	}
 	claimsJSON := r.isJSONFile && atStart
-	isDamaged := probe.hadValue && errors.Is(err, errCutOff) || isExport
+	if spansLines && isUnfinished && r.options.regular != nil {
+		err = r.checkFile()
+		// A mistake beyond the lookahead does not turn the values before it into lines, just as in a stream.
+		isUnfinished = errors.Is(err, errNotJSON) && !claimsJSON && !r.isLog
+	}
+	isDamaged := probe.hadValue && errors.Is(err, errCutOff) || probe.isInExport()
 	switch {
 	case r.isLog && (isUnfinished || errors.Is(err, errValueTooLong)):
 	case spansLines && (isUnfinished || err == io.EOF):
@@ -202,15 +212,13 @@ func (r *pieceReader) lookAhead() (first []byte, probe *jsonReader, _ error) {
 }
 
 // checkFile reads a regular file once more, and returns io.EOF if all of it is JSON.
-func (r *pieceReader) checkFile() (endsInExport bool, _ error) {
+func (r *pieceReader) checkFile() error {
 	o := r.options
 	lines, err := newLineReader(o.regular, int(o.MaxLine), o.encoding)
 	if err != nil {
-		return false, err
+		return err
 	}
-	reader := o.newJSONReader(&lookahead{lines: lines})
-	err = reader.check()
-	return reader.isInExport(), err
+	return o.newJSONReader(&lookahead{lines: lines}).check()
 }
 
 // newJSONReader lets text pass if the options reject each line that is no JSON. Reading all input as lines would then

@@ -26,6 +26,7 @@ import (
 type ProduceOptions struct {
 	file, encoding  string
 	regular         *io.SectionReader // the input, if it is a regular file
+	redirected      string            // its name, if it is standard input
 	inputFormat     string
 	isCSV           bool
 	csv             csvOptions
@@ -73,8 +74,9 @@ const flushTimeout = 5 * time.Second
 const produceLong = `Produce one record per line of standard input or a file. gzip input is decompressed automatically.
 
 If the whole input is JSON, an indented object is one record, and an indented array gives one per element.
-A pipe is checked for one second or 4MiB. If it stops being JSON later, the rest is read as lines, with
-a warning. A mistake after the first 1MiB of an array always ends the command.
+A file named *.json is checked first, and refused if it has a mistake. On Linux, < FILE is the same as
+--file FILE. Other input is checked for 4MiB, and a pipe for at most one second. If it stops being JSON
+later, the rest is read as lines, with a warning. A mistake after 1MiB of an array ends the command.
 --input-format lines never looks for JSON; json requires it, and also splits arrays on one line.
 
 Records have no key without --key, --key-json, --key-separator or --key-regex. The value is the
@@ -318,6 +320,9 @@ func RunProduce(ctx context.Context, a *cli.App, topic string, o ProduceOptions)
 	o.regular = regularFile(in)
 	if o.file == "" || o.file == "-" {
 		o.regular = regularFile(a.Stdin)
+		if o.regular != nil {
+			o.redirected, size = redirectedName(a.Stdin), o.regular.Size()
+		}
 	}
 	if !signal.Ignored(syscall.SIGHUP) { // under nohup, the command outlives its terminal
 		var stop context.CancelFunc
