@@ -40,7 +40,7 @@ func (b *Broker) tlsFindings() (problems, warnings []string) {
 		return nil, nil
 	}
 	add := func(isProblem bool, format string, args ...any) {
-		line := strings.ToValidUTF8(fmt.Sprintf(format, args...), "?")
+		line := strings.ReplaceAll(strings.ToValidUTF8(fmt.Sprintf(format, args...), "?"), "\n", "; ")
 		if isProblem {
 			problems = append(problems, line)
 		} else {
@@ -52,7 +52,7 @@ func (b *Broker) tlsFindings() (problems, warnings []string) {
 	}
 	for _, file := range []string{secure.CAFile, secure.CertFile} {
 		if err := errors.Join(b.security.Unused(file)...); err != nil {
-			add(false, "broker %d cannot use a part of %s: %.1000s", b.cfg.ID, file, strings.ReplaceAll(err.Error(), "\n", "; "))
+			add(false, "broker %d cannot use a part of %s: %.1000v", b.cfg.ID, file, err)
 		}
 	}
 	now := time.Now()

@@ -70,17 +70,21 @@ func (r *reload) read() {
 	r.refused[GossipFile] = r.next.readGossip(r.dir)
 }
 
-// checkBundle does not replace an intact ca.crt with one that has a corrupt block and lacks one of its CAs. A root that
-// Go does not support, or one that is commented out, is not corrupt, so such a file can still remove a CA.
+// checkBundle refuses a ca.crt that has more corrupt blocks than the one in use, and lacks one of its CAs. A root that
+// Go does not support, or one that is commented out, is not corrupt. A file with such a root, or with an old corrupt
+// block, must still be able to remove a CA.
 func (r *reload) checkBundle() {
-	isCorrupt := func(err error) bool { return errors.Is(err, textfile.ErrCorruptPEM) }
-	inUse, unusedBefore := textfile.ParseCertificates(r.old.bundle)
-	kept, unused := textfile.ParseCertificates(r.next.bundle)
+	inUse, corruptBefore := parseBundle(r.old.bundle)
+	kept, corrupt := parseBundle(r.next.bundle)
 	isLost := func(ca *x509.Certificate) bool { return !slices.ContainsFunc(kept, ca.Equal) }
-	at := slices.IndexFunc(unused, isCorrupt)
-	if at >= 0 && !slices.ContainsFunc(unusedBefore, isCorrupt) && slices.ContainsFunc(inUse, isLost) {
-		r.refuseCAs(fmt.Errorf("%w, and a CA that is in use is missing", unused[at]))
+	if len(corrupt) > len(corruptBefore) && slices.ContainsFunc(inUse, isLost) {
+		r.refuseCAs(fmt.Errorf("a CA that is in use is missing: %w", errors.Join(corrupt...)))
 	}
+}
+
+func parseBundle(bundle []byte) (cas []*x509.Certificate, corrupt []error) {
+	cas, unused := textfile.ParseCertificates(bundle)
+	return cas, slices.DeleteFunc(unused, func(err error) bool { return !errors.Is(err, textfile.ErrCorruptPEM) })
 }
 
 // refuseCAs, like refusePair, has no effect on a file that is in use already.

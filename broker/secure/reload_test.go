@@ -333,6 +333,9 @@ func TestUnusableBlockDoesNotKeepARemovedCA(t *testing.T) {
 		"a line is missing":        {old: own + removed, next: own + lineMissing, refused: true},
 		"the last line is cut":     {old: own + removed, next: own + removed[:len(removed)-8], refused: true},
 		"both files are cut off":   {old: own + removed + cutOff, next: own + cutOff},
+		"beside an old corrupt one": {old: own + cutOff + "\n" + removed, next: own + cutOff + "\n" + lineMissing,
+			refused: true},
+		"a fingerprint is new":     {old: own + unparsable + removed, next: own + unparsable + strings.Repeat("0f", 32)},
 		"the first line is lost":   {old: own + removed, next: own + removed[28:], refused: true},
 		"the file is half-written": {old: own + removed, next: own + cutOff, refused: true},
 	} {

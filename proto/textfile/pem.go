@@ -19,8 +19,9 @@ const pemBegin = "-----BEGIN "
 
 var (
 	plainLines = strings.NewReplacer("\ufeff", "", "\r\n", "\n", "\r", "\n")
-	// partOfPEM matches a marker, also one whose dashes a word processor has changed, or a full line of base64.
-	partOfPEM = regexp.MustCompile(`-----(BEGIN|END)|(BEGIN|END) CERTIFICATE\p{Pd}|^[A-Za-z0-9+/]{60,}=*$`)
+	// partOfPEM matches a marker, also one whose dashes a word processor has changed. It also matches the first line
+	// of a certificate's base64, which begins with the tag and the length of a DER sequence. A fingerprint does not.
+	partOfPEM = regexp.MustCompile(`-----(BEGIN|END)|(BEGIN|END) CERTIFICATE\p{Pd}|^MI[A-Za-z0-9+/]{58,}=*$`)
 )
 
 // pemPart is a PEM block, or else a line that belongs to none.

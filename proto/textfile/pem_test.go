@@ -47,7 +47,7 @@ var waysToSave = map[string]func(string) string{
 	"one line":         withEnding(" "),
 	"text around": func(s string) string {
 		return "## SHA256: " + strings.Repeat("0f", 32) + "\nFRONT-END CERTIFICATE, Főtanúsítvány\n" +
-			strings.Repeat("=", 70) + "\n```\n" + s + "```\n"
+			strings.Repeat("0f", 32) + "\n" + strings.Repeat("=", 70) + "\n```\n" + s + "```\n"
 	},
 }
 
