@@ -10,7 +10,9 @@ import (
 // leads a partition that no other broker can take.
 func (b *Broker) divertClients(own *health.Report) {
 	var refusal error
-	if own.Refuses {
+	if own.PermissionsExpired {
+		refusal = api.Errorf(api.CodeLeaderNotAvailable, "broker %d %s", b.cfg.ID, health.RefusalOfApplications)
+	} else if own.Refuses {
 		refusal = api.Errorf(api.CodeLeaderNotAvailable, "broker %d is set aside: use another broker, and see "+
 			"'flotilla cluster status' for the cause", b.cfg.ID)
 	}
