@@ -11,7 +11,7 @@ package partition
 //  2. It asks all members of the group where their logs end, and how far they have applied them.
 //  3. It waits until it has applied the longest of these logs, and checks that the members are still the same.
 //  4. It asks the Machine for the records that it needs, and syncs its log.
-//  5. It condenses the span.
+//  5. It reads the keys of the span, and condenses it.
 //
 // The invariants:
 //
@@ -23,8 +23,8 @@ package partition
 //  3. A checkpoint covers a gap, so no replica replays one. Machine commands therefore go too, unless the Machine
 //     reads them again.
 //  4. Transaction markers stay, because an aborted record may stay in another segment.
-//  5. A segment stays whole if any of its records has a key. Otherwise an older value could become the key's latest,
-//     for a client, a mirror or a setting that this replica knows nothing of.
+//  5. The last record of each key in a span stays, and so the key's latest in the log. Otherwise an older value would
+//     become the latest, for a client, a mirror or a setting that this replica knows nothing of.
 //  6. The log's last record stays. Several Kafka clients cannot reach an end that is a gap.
 //
 // A crash leaves the old segments or the new one (raftlog.Log.Condense). The sync in step 4 ensures that the replica
@@ -38,6 +38,7 @@ package partition
 //
 //   - A mirror or a demoted source, because the other cluster decides what is needed.
 //   - One with tiered storage, whose objects cannot be rewritten.
+//   - One with compaction or a key index, which keep their own account of the records of each key.
 //   - One with flush=os, because a majority could lose the entries of a gap, and could not get them again.
 
 import (
@@ -67,9 +68,6 @@ const (
 // ErrNotExpired ends a pass of expiry when the settings or the other members cannot be confirmed. Try again later.
 var ErrNotExpired = errors.New("the settings or the other replicas cannot be confirmed")
 
-// errKeyed ends the rewriting of a span.
-var errKeyed = errors.New("a record has a key")
-
 // MemberProgress is how far one member of a group is.
 type MemberProgress struct{ Applied, Last raftlog.Index }
 
@@ -78,10 +76,10 @@ type Expiry struct {
 	Replica *Replica
 	// Ask returns the progress of another member at a time during the call.
 	Ask func(context.Context, raft.Server) (MemberProgress, error)
-	// MemoryBytes bounds the list of needed records.
+	// MemoryBytes bounds the list of needed records and the table of keys, which get half each.
 	MemoryBytes int64
 
-	// kept has the records that a pass has left in a segment, by its first index. It has 0 if no more of them can go.
+	// kept has the records that were needed in a segment when a pass looked at it, by its first index.
 	kept   map[raftlog.Index]int64
 	paused time.Time // no pass begins before
 }
@@ -113,7 +111,8 @@ func (r *Replica) released(s *Settings) record.Offset {
 	if !sparse || !s.KeepUnsettled || r.broken() != nil || r.ReadOnly() {
 		return 0
 	}
-	if s.Tiering.Enabled || r.hasArchived() || s.Flush == raftlog.DurabilityOS {
+	tiered, keyed := s.Tiering.Enabled || r.hasArchived(), s.Compaction.Enabled || s.KeyIndex
+	if tiered || keyed || s.Flush == raftlog.DurabilityOS {
 		return 0
 	}
 	return min(retainedFrom(r.log.Segments(), s, r.believedNow()), r.Offsets().Stable, r.HeldForTable())
@@ -143,6 +142,9 @@ func (e *Expiry) pass(ctx context.Context, c *compactor) error {
 			break
 		}
 		err = e.condense(ctx, c, p)
+		if err != nil && r.log.FirstOffset() > p.first.BaseOffset {
+			err = nil // a trim was faster
+		}
 		if p.last.NextOffset >= end {
 			break
 		}
@@ -215,7 +217,7 @@ func (e *Expiry) plan(s *Settings, released record.Offset, after, upTo raftlog.I
 		return expiryPlan{}, nil
 	}
 	segments := r.log.Segments() // first: the Machine has applied all that their checkpoints cover
-	needs, err := r.needsBefore(released, k, e.MemoryBytes)
+	needs, err := r.needsBefore(released, k, e.MemoryBytes/2)
 	if err != nil {
 		return expiryPlan{}, err
 	}
@@ -229,6 +231,15 @@ func (e *Expiry) plan(s *Settings, released record.Offset, after, upTo raftlog.I
 // condense does step 5.
 func (e *Expiry) condense(ctx context.Context, c *compactor, p expiryPlan) error {
 	r := e.Replica
+	neededInSpan := p.needs.count(p.first.BaseOffset, p.last.NextOffset)
+	neededInLast := p.needs.count(p.last.BaseOffset, p.last.NextOffset)
+	if err := e.keepLatestOfEachKey(ctx, c, p); err != nil {
+		return err
+	}
+	if p.needs.count(p.last.BaseOffset, p.last.NextOffset) > int64(p.last.NextOffset-p.last.BaseOffset)/2 {
+		e.kept[p.last.FirstIndex] = neededInLast // it has too many different keys
+		return nil
+	}
 	var records int64
 	counted := p.first.BaseOffset
 	edit := func(batch []byte) ([]byte, error) {
@@ -244,37 +255,52 @@ func (e *Expiry) condense(ctx context.Context, c *compactor, p expiryPlan) error
 		return out, err
 	}
 	saved, err := r.log.CondenseCommands(ctx, p.first.FirstIndex, p.last.FirstIndex, edit, p.keep, c.step)
-	if errors.Is(err, errKeyed) {
-		e.kept[p.last.FirstIndex] = 0
-		return nil
-	}
-	if err != nil && r.log.FirstOffset() > p.first.BaseOffset {
-		return nil // a trim was faster
-	}
 	if err != nil {
 		return err
 	}
 	c.done.Records += records
 	c.done.Bytes += saved
-	e.kept[p.first.FirstIndex] = p.needs.count(p.first.BaseOffset, p.last.NextOffset)
+	e.kept[p.first.FirstIndex] = neededInSpan
 	return nil
 }
 
-// keepNeeded returns a batch without the records that are not needed, or errKeyed.
+// keepLatestOfEachKey adds the last record of each key in the span to the plan's needs. Where the keys exceed the
+// memory, it adds all further records.
+func (e *Expiry) keepLatestOfEachKey(ctx context.Context, c *compactor, p expiryPlan) error {
+	from, to := max(p.first.BaseOffset, e.Replica.log.FirstOffset()), p.last.NextOffset
+	c.keys, c.end = newOffsetMap(min(from, to), to, e.MemoryBytes/2), from
+	if err := c.readKeys(ctx, dirty{to: to}); err != nil {
+		return err
+	}
+	p.needs.KeepFrom(c.end)
+	for _, slot := range c.keys.slots {
+		if slot.next != 0 {
+			p.needs.Keep(slot.next-1, slot.next)
+		}
+	}
+	p.needs.normalize()
+	return nil
+}
+
+// keepNeeded returns a batch without the records that are not needed.
 func (r *Replica) keepNeeded(batch []byte, h record.Header, needs *Needs) ([]byte, error) {
+	needed := needs.count(h.BaseOffset, h.Next())
+	switch {
+	case h.Count == 0:
+		return batch, nil
+	case needed == 0:
+		return record.BuildEmpty(h.BaseOffset, h.Next(), h.LeaderEpoch), nil
+	case needed == int64(h.Next()-h.BaseOffset):
+		return batch, nil
+	}
 	var keptUntil record.Offset
-	keyed := false
-	out, left, err := record.Filter(batch, r.cfg.Limits.StateBytes, func(rec *record.Record) bool {
-		keyed = keyed || rec.Key != nil
+	out, _, err := record.Filter(batch, r.cfg.Limits.StateBytes, func(rec *record.Record) bool {
 		if end := min(needs.groupEnd(rec), h.Next()); needs.count(rec.Offset, end) > 0 {
 			keptUntil = max(keptUntil, end)
 		}
 		return rec.Offset < keptUntil
 	})
-	switch {
-	case keyed:
-		return nil, errKeyed
-	case left > 0 && len(out) >= len(batch): // the producer may have compressed it better
+	if err == nil && len(out) >= len(batch) { // the producer may have compressed it better
 		return batch, nil
 	}
 	return out, err

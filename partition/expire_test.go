@@ -265,6 +265,7 @@ func TestExpiryKeepsEverything(t *testing.T) {
 	for name, change := range map[string]func(*Config){
 		"retention was raised": current(func(s *Settings) bool { s.RetentionBytes = -1; return true }),
 		"unknown settings":     current(func(*Settings) bool { return false }),
+		"key index":            current(func(s *Settings) bool { s.KeyIndex = true; return true }),
 		"no queue any more":    current(func(s *Settings) bool { s.KeepUnsettled = false; return true }),
 		"a holder":             func(cfg *Config) { cfg.Machine = pinHolder{cfg.Machine.(*pinMachine)} },
 		"tiering":              current(func(s *Settings) bool { s.Tiering.Enabled = true; return true }),
@@ -285,34 +286,66 @@ func TestExpiryKeepsEverything(t *testing.T) {
 	}
 }
 
-// The old value of a key is unsettled, and its later value and its deletion are settled.
-func TestExpiryKeepsSegmentsWithKeys(t *testing.T) {
-	c := newCluster(t, 1, withPins)
-	c.command(pinCommand, 0)
-	var want []record.Offset
-	for _, value := range [][]byte{[]byte("old"), []byte("new"), nil} {
-		res := c.mustAppend(recordtest.Batch(1, 0, recordtest.Keys(func(int) []byte { return []byte("key") }),
-			recordtest.Values(func(int) []byte { return value })))
-		want = append(want, res.BaseOffset)
-		c.pass(60)
-	}
-	n := c.leader()
-	n.awaitCheckpoints()
-	e := &Expiry{Replica: n.rep, MemoryBytes: 1 << 20}
-	if done, err := e.Run(t.Context(), noPace); err != nil || done.Records < 300 {
-		t.Fatalf("the segments without keys have lost %d records: %v", done.Records, err)
-	}
-	var got []record.Offset
-	for _, rec := range records(t, n.rep) {
+// latestByKey returns what a reader by key sees. A deletion has its offset too.
+func latestByKey(t *testing.T, r *Replica) map[string]record.Offset {
+	latest := map[string]record.Offset{}
+	for _, rec := range records(t, r) {
 		if rec.Key != nil {
-			got = append(got, rec.Offset)
+			latest[string(rec.Key)] = rec.Offset
 		}
 	}
-	if !slices.Equal(got, want) {
-		t.Errorf("the key has the records %v, want %v", got, want)
-	}
-	if p, err := e.plan(n.rep.settings.Load(), n.rep.CondensedEnd(), 0, math.MaxUint64); err != nil || p.due {
-		t.Errorf("the segment from offset %d on would be read again: %v", p.last.BaseOffset, err)
+	return latest
+}
+
+// The first record is unsettled, and later ones replace or delete its key. Two rounds merge condensed segments.
+func TestExpiryKeepsTheLatestOfEachKey(t *testing.T) {
+	const batches, batchRecords = 150, 4
+	for name, c := range map[string]struct {
+		keys, keyedPercent int
+		memoryBytes        int64
+		removesMost        bool
+	}{
+		"one routing key":      {1, 100, 1 << 20, true},
+		"a few groups":         {5, 100, 1 << 20, true},
+		"rare keys":            {50, 3, 1 << 20, true},
+		"distinct keys":        {1 << 30, 100, 1 << 20, false},
+		"more keys than fit":   {12, 100, 600, false},
+		"no keys, and no room": {1, 0, 600, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cluster, rng := newCluster(t, 1, withPins), rand.New(rand.NewPCG(1, 2))
+			cluster.command(pinCommand, 0)
+			key := func(int) []byte {
+				if rng.IntN(100) >= c.keyedPercent {
+					return nil
+				}
+				return fmt.Append(nil, rng.IntN(c.keys))
+			}
+			value := func(int) []byte { return [][]byte{nil, make([]byte, 250), make([]byte, 500)}[rng.IntN(3)] }
+			n := cluster.leader()
+			e := &Expiry{Replica: n.rep, MemoryBytes: c.memoryBytes}
+			var removed int64
+			for range 2 {
+				for range batches {
+					cluster.mustAppend(recordtest.Batch(batchRecords, 0, recordtest.Keys(key), recordtest.Values(value)))
+				}
+				n.awaitCheckpoints()
+				want := latestByKey(t, n.rep)
+				e.paused = time.Time{}
+				done, err := e.Run(t.Context(), noPace)
+				if got := latestByKey(t, n.rep); err != nil || !maps.Equal(got, want) {
+					t.Fatalf("the latest records are %v, want %v: %v", got, want, err)
+				}
+				removed += done.Records
+			}
+			if removed > batches*batchRecords != c.removesMost {
+				t.Errorf("%d records are removed", removed)
+			}
+			s := n.rep.settings.Load()
+			if p, err := e.plan(s, n.rep.released(s), 0, math.MaxUint64); err != nil || p.due {
+				t.Errorf("the segment from offset %d on would be read again: %v", p.last.BaseOffset, err)
+			}
+		})
 	}
 }
 

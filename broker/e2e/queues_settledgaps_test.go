@@ -151,7 +151,7 @@ func TestOldMessageDoesNotBecomeTheLatestOfItsKey(t *testing.T) {
 		}
 		passMessages(t, c.Cluster, q, 30)
 	}
-	c.until("the segments without keys lose their records", func() bool { return len(c.contents("jobs")) < 22 })
+	c.until("the settled records are removed", func() bool { return len(c.contents("jobs")) < 16 })
 	_, err := c.admin().AlterTopic(t.Context(), "jobs", map[string]string{"key.index": "true"}, nil)
 	c.must(err)
 	latest, err := cl.Keys("jobs").Latest(t.Context(), key)

@@ -68,7 +68,7 @@ func TestSettledRecordsWaitForTheTable(t *testing.T) {
 	s.pause("t")
 	for _, topic := range []string{"t", "without-table"} {
 		for i, value := range largeValues(records) {
-			s.send(&client.Record{Topic: topic, Value: []byte(value)}) // records with keys would stay anyway
+			s.send(&client.Record{Topic: topic, Value: []byte(value)}) // records with distinct keys would stay
 			messages, err := s.client.Queue(topic).Receive(t.Context(), 1, time.Hour)
 			s.must(err)
 			if i > 0 { // the first one stays unsettled

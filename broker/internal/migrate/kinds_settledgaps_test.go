@@ -14,7 +14,7 @@ func writeSettledGaps(s *session, name string) {
 	ok(s, q.Send(s.ctx, &client.Record{Value: []byte("old")}))
 	old := try(q.Receive(s.ctx, 1, time.Hour)).must(s)[0]
 	for i := range int64(sampleCount) {
-		s.produce(name, 0, &pb.Record{Value: sample(i).Value}) // a segment with keys would stay whole
+		s.produce(name, 0, &pb.Record{Value: sample(i).Value}) // records with distinct keys would stay
 		ok(s, try(q.Receive(s.ctx, 1, time.Hour)).must(s)[0].Accept(s.ctx))
 	}
 	ok(s, old.Release(s.ctx, 0))
