@@ -15,7 +15,7 @@ func init() {
 	cases["repeated commits"] = testRepeatedCommits
 }
 
-// No queue has a worker. Only the queue loop-rejected holds a message that has failed and does not return by itself.
+// No queue has a worker. Only three queues hold a message that has failed and does not return by itself.
 func testReasonsOfDeadLetters(s suite) {
 	ch := traceChannel(s)
 	declare := func(name, next string, arguments amqp.Table) {
@@ -64,16 +64,28 @@ func testReasonsOfDeadLetters(s suite) {
 	declare("loop-jobs", "loop-rejected", amqp.Table{"x-message-ttl": hourMs})
 	reject("loop-jobs")
 
+	// Applications park a message that has been retried, or publish a failed one without its history.
+	parked := map[string]amqp.Table{"loop-republished": nil, "loop-parked": {"x-death": []any{
+		amqp.Table{"queue": "loop-wait", "reason": "expired"}, amqp.Table{"queue": "loop-work", "reason": "rejected"}}}}
+	for queue, headers := range parked {
+		declare(queue, "", nil)
+		declare(queue+"-source", queue, amqp.Table{})
+		s.must(ch.Publish("", queue, false, false, amqp.Publishing{Headers: headers}))
+		awaitMessage(queue)
+	}
+
 	var status string
 	s.c.Eventually("the dead letter in the status", func() error {
 		list, err := s.admin.Concerns(s.Context())
 		status = fmt.Sprint(list)
-		if !strings.Contains(status, "Dead-letter queue loop-rejected holds 1 message.") {
-			return fmt.Errorf("got %s, %v", status, err)
+		for _, queue := range []string{"loop-rejected", "loop-parked", "loop-republished"} {
+			if !strings.Contains(status, "Dead-letter queue "+queue+" holds 1 message.") {
+				return fmt.Errorf("got %s, %v", status, err)
+			}
 		}
 		return nil
 	})
-	if strings.Count(status, "Dead-letter queue loop-") != 1 || strings.Contains(status, "redrive loop-") {
+	if strings.Count(status, "Dead-letter queue loop-") != 3 || strings.Contains(status, "redrive loop-") {
 		s.Errorf("the status reports other queues, or advises a redrive: %s", status)
 	}
 	s.root().shows("/queue?name=loop-delayed", "Expired in the queue", "!redrive them")
@@ -81,10 +93,16 @@ func testReasonsOfDeadLetters(s suite) {
 
 	var kinds []string
 	for queue, kind := range map[string]string{"loop-delayed": "queue", "loop-wait": "queue", "loop-work": "queue",
-		"loop-rejected": "dead-letter-queue"} {
+		"loop-rejected": "dead-letter-queue", "loop-parked": "dead-letter-queue"} {
 		kinds = append(kinds, fmt.Sprintf("backlog_messages{kind=%q,reader=%q,topic=%[2]q} 1\n", kind, queue))
 	}
 	s.root().shows("/metrics", kinds...)
+
+	// A queue that passes dead letters on is a work queue again when its failed messages are gone.
+	s.ok(ch.QueuePurge("loop-rejected", false))
+	send("loop-rejected", "")
+	send("loop-rejected", "")
+	s.root().shows("/metrics", `backlog_messages{kind="queue",reader="loop-rejected",topic="loop-rejected"} 2`)
 }
 
 // The group commits the same offset again and again, while records arrive.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -90,7 +91,8 @@ func concernOfGroup(d *api.GroupDescription, series []api.Series, now time.Time)
 	c := Concern{Next: "See its members and partitions: " + describe,
 		Reader: readers.Entry{Kind: readers.ConsumerGroup, Name: d.Group}}
 	lag, quiet := Sum(series, api.Lag, nil), QuietMembers(d, now)
-	isBehind := func(o api.GroupOffset) bool { return showsProgress(&o) && o.LagTime >= behindAfter }
+	rebalances := strings.HasSuffix(d.State, "Rebalance") // its partitions then have no members
+	isBehind := func(o api.GroupOffset) bool { return (rebalances || showsProgress(&o)) && o.LagTime >= behindAfter }
 	switch perMinute, grows := Growth(lag); {
 	case len(quiet) > 0:
 		c.What, c.Urgent = fmt.Sprintf("Group %s: %s", d.Group, quiet[0].What), quiet[0].Urgent

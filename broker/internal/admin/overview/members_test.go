@@ -40,3 +40,16 @@ func TestUrgentMemberComesFirst(t *testing.T) {
 		t.Errorf("got %+v", c)
 	}
 }
+
+// A member that hangs keeps a rebalance from ending, and no partition has a member meanwhile.
+func TestGroupFallsBehindDuringARebalance(t *testing.T) {
+	d := running("g", time.Hour)
+	d.State, d.Offsets[0].MemberID = "PreparingRebalance", ""
+	lag := api.Series{Measure: api.Lag}
+	for i := range int64(trendPoints) {
+		lag.Points = append(lag.Points, 100*i)
+	}
+	if c := concernOfGroup(&d, []api.Series{lag}, time.Now()); !strings.Contains(c.What, "falls behind") {
+		t.Errorf("got %+v", c)
+	}
+}

@@ -43,6 +43,19 @@ func Reason(d *api.Delivery) string {
 // expire into a queue in order to delay them.
 func Failed(d *api.Delivery) bool { return Source(d) != "" && Reason(d) != string(mq.Expired) }
 
+// OnlyExpired reports whether a message is a dead letter that has never failed, not even before its last expiry.
+func OnlyExpired(d *api.Delivery) bool {
+	m := amqpLetter(d)
+	if m == nil {
+		return Source(d) != "" && !Failed(d)
+	}
+	return !slices.ContainsFunc(m.Headers[mq.DeathHeader].([]any), func(entry any) bool {
+		death, _ := entry.(mq.Table)
+		reason, _ := death["reason"].(string)
+		return reason != string(mq.Expired)
+	})
+}
+
 // SourceDeliveries returns how often a dead letter claims to have been delivered by its source queue, or 0 if it does
 // not say. A dead-letter exchange records no such count.
 func SourceDeliveries(d *api.Delivery) int {

@@ -14,7 +14,7 @@ import (
 type death int8
 
 const (
-	deathUnknown death = iota // they do not say, or their leader runs 0.8.0 or older
+	deathUnknown death = iota // they do not say, have expired after a failure, or their leader runs 0.8.0
 	deathByExpiry
 	deathByFailure
 )
@@ -35,7 +35,7 @@ func deathIn(log *partition.Replica, offsets ...record.Offset) (found death) {
 			switch d := (api.Delivery{Record: *r}); {
 			case queueadmin.Failed(&d):
 				found = deathByFailure
-			case queueadmin.Source(&d) != "":
+			case queueadmin.OnlyExpired(&d):
 				found = max(found, deathByExpiry)
 			}
 			return nil

@@ -37,8 +37,8 @@ type gauges struct {
 	last    atomic.Pointer[surveyed]
 
 	// Only run uses these.
-	routed   map[string]bool  // the last result of router
-	deaths   map[string]death // by topic, the worst that this broker has seen
+	routed   map[string]bool     // the last result of router
+	deaths   map[string]sighting // by topic
 	progress map[ref]*readers.Tracker
 }
 
@@ -199,30 +199,45 @@ func (g *gauges) findDeadLetterRoutes(ctx context.Context) {
 	}
 }
 
-// findDeaths remembers what the messages of each target of dead letters have said. So the labels of a series do not
-// change whenever its queue runs empty, and a queue with failures is not read again.
+// sighting is what the messages of a queue have said, and its backlog at that time.
+type sighting struct {
+	death
+	backlog int64
+}
+
+// findDeaths reads the targets of dead letters whose backlog has changed, and is not empty. A queue in which dead
+// letters end keeps the worst reason that it has had, so that the labels of its series do not change. One that passes
+// them on may be the work queue of a retry loop, so only its present messages count.
 func (g *gauges) findDeaths(ctx context.Context, s *metadata.State, topics []*metadata.Topic, sizes map[ref]*measure) {
-	deaths := map[string]death{}
+	deaths := map[string]sighting{}
 	var unsure []ref
 	for _, t := range topics {
-		r := ref{Topic: t.Name}
+		r, last := ref{Topic: t.Name}, g.deaths[t.Name]
 		if _, routed := g.routed[t.Name]; !routed && !s.MayGetDeadLetters(t.Name) {
 			continue
 		}
-		deaths[t.Name] = g.deaths[t.Name]
-		if deaths[t.Name] != deathByFailure && sizes[r] != nil && sizes[r].Backlog > 0 {
+		deaths[t.Name] = last
+		changed := sizes[r] != nil && sizes[r].Backlog > 0 && sizes[r].Backlog != last.backlog
+		if changed && (last.death != deathByFailure || !g.endsDeadLetters(s, t.Name)) {
 			unsure = append(unsure, r)
 		}
 	}
 	for r, m := range g.survey.measure(ctx, topics, unsure, question{LocalOnly: true, Deaths: true}).measures {
-		deaths[r.Topic] = max(deaths[r.Topic], m.Death)
+		if g.endsDeadLetters(s, r.Topic) {
+			m.Death = max(m.Death, deaths[r.Topic].death)
+		}
+		deaths[r.Topic] = sighting{m.Death, m.Backlog}
 	}
 	g.deaths = deaths
 }
 
+func (g *gauges) endsDeadLetters(s *metadata.State, topic string) bool {
+	return g.routed[topic] || s.MayGetDeadLetters(topic)
+}
+
 // label returns the value of the label kind.
 func (g *gauges) label(s *metadata.State, topic string, kind readers.Kind) string {
-	if kind == readers.Queue && g.deaths[topic].isFailure(g.routed[topic] || s.MayGetDeadLetters(topic)) {
+	if kind == readers.Queue && g.deaths[topic].isFailure(g.endsDeadLetters(s, topic)) {
 		return deadLetterQueue
 	}
 	return string(kind)

@@ -83,7 +83,8 @@ func (m *Service) stalledReaders(ctx context.Context, s *metadata.State) (entrie
 		for _, found := range a.Response {
 			for _, e := range m.entriesOf(s, []ref{found.ref}) {
 				e.Backlog, e.Stall = found.Backlog, found.Stall
-				e.Stall.Urgent = found.Urgent && found.For >= readers.UrgentAfter // 0.8.0 sets it earlier
+				// 0.8.0 sets it earlier, and also without workers.
+				e.Stall.Urgent = found.Urgent && found.For >= readers.UrgentAfter && found.InFlight > 0
 				entries = append(entries, e)
 			}
 		}
