@@ -10,7 +10,8 @@ import (
 // A pool has room for few large messages. If each of hundreds of stalled clients kept its place for the whole
 // TransferTime, the clients behind them would wait for minutes. So during a run of evictions, a transfer of the same
 // user may stand still for only a part of that time, and the newest request is served first. The oldest transfer always
-// has the whole time. If it succeeds, the clients were slow and not stalled, and the run ends.
+// has the whole time. If it needs more than the others get, and succeeds, the clients were slow and not stalled, and
+// the run ends.
 const (
 	// evictStep is the interval of the checks. The time of a transfer is counted in steps, which stretch when the broker
 	// itself is short of processor time.
@@ -19,7 +20,7 @@ const (
 	evictionsPerHalving, halvingsMax = 4, 3
 	// runGap is the time without an eviction that ends a run.
 	runGap = 8 * time.Second
-	// slowTransfer is the duration from which a transfer that succeeds ends a run.
+	// slowTransfer is the duration from which any transfer that succeeds ends a run.
 	slowTransfer = time.Second
 	// socketBytes is more than small socket buffers take from the broker while their client reads nothing.
 	socketBytes = 512 << 10
@@ -34,6 +35,8 @@ type transfer struct {
 	allowed, age time.Duration // age is valid only during the checks
 	pause        time.Duration // is allowed instead, if the client may be working: see EvictReader
 	evicted      bool
+	// spared says that the transfer has stood still for longer than its run allows, while it was the oldest.
+	spared bool
 	// moved counts the connection's bytes, and movedAt is the age at which that count last changed.
 	moved   uint64
 	movedAt time.Duration
@@ -61,6 +64,9 @@ func (t *transfer) succeeded() bool {
 	c, ours := t.conn.(*Conn)
 	return !t.evicted && !(ours && c.closed.Load())
 }
+
+// wasSlow reports whether a run may have taken transfers like this one for stalled.
+func (t *transfer) wasSlow() bool { return t.age >= slowTransfer || t.spared }
 
 // evictionRun counts the recent evictions from one share.
 type evictionRun struct {
@@ -119,7 +125,7 @@ func (b *Budget) watchTransfer(t *transfer) (stop func()) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.transfers.Remove(place)
-		if t.succeeded() && t.age >= slowTransfer {
+		if t.succeeded() && t.wasSlow() {
 			b.evictions = evictionRun{}
 		}
 	}
@@ -169,9 +175,14 @@ func (s *budgetShares) ageTransfers() (overdue []*list.Element) {
 		t := place.Value.(*transfer)
 		t.age = min(t.age+evictStep, time.Since(t.began))
 		allowed := t.allowed
-		if halvings := t.share.evictions.halvings(); halvings > 0 && hasOlder[t.share] {
+		if halvings := t.share.evictions.halvings(); halvings > 0 {
 			t.noteProgress()
-			allowed = min(allowed, t.movedAt+allowed>>halvings)
+			shortened := min(allowed, t.movedAt+allowed>>halvings)
+			if hasOlder[t.share] {
+				allowed = shortened
+			} else if t.age >= shortened {
+				t.spared = true
+			}
 		}
 		if t.mayBeWorking() {
 			allowed = max(allowed, t.pause)

@@ -61,27 +61,52 @@ func TestAClientThatCameBeforeTheFirstEvictionPassesToo(t *testing.T) {
 }
 
 func TestSlowClientsEndARunOfEvictions(t *testing.T) {
+	for _, ms := range []time.Duration{300, 450, 600, 950, 1000, 2000} {
+		pause := ms * time.Millisecond
+		t.Run(pause.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { testSlowClients(t, pause) })
+		})
+	}
+}
+
+// testSlowClients has more clients than the Budget has room for, which stand still for a time in each transfer.
+func testSlowClients(t *testing.T, pause time.Duration) {
+	b := NewBudget(8)
+	for range 40 {
+		go transferFor(t, b, time.Hour)
+	}
+	synctest.Wait()
+	began := time.Now()
+	var late atomic.Int64
+	var wg sync.WaitGroup
+	for range 50 {
+		wg.Go(func() {
+			for time.Since(began) < 5*time.Minute {
+				if !transferFor(t, b, pause) && time.Since(began) > time.Minute {
+					late.Add(1)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	if late.Load() > 0 {
+		t.Errorf("%d transfers within their time were evicted long after the stalled clients", late.Load())
+	}
+}
+
+// The transfers of these clients are too short for a run to evict them, so they do not prolong the others' wait.
+func TestFastClientsDoNotEndARunOfEvictions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewBudget(8)
-		for range 40 {
-			go transferFor(t, b, time.Hour)
-		}
-		synctest.Wait()
-		began := time.Now()
-		var late atomic.Int64
-		var wg sync.WaitGroup
+		b.evictions = evictionRun{count: 100, last: time.Now()}
 		for range 50 {
-			wg.Go(func() {
-				for time.Since(began) < 5*time.Minute {
-					if !transferFor(t, b, 2*time.Second) && time.Since(began) > time.Minute {
-						late.Add(1)
-					}
-				}
-			})
+			go transferFor(t, b, 300*time.Millisecond)
 		}
-		wg.Wait()
-		if late.Load() > 0 {
-			t.Errorf("%d transfers within their time were evicted long after the stalled clients", late.Load())
+		time.Sleep(5 * time.Second)
+		b.shares.mu.Lock()
+		defer b.shares.mu.Unlock()
+		if b.evictions.count != 100 {
+			t.Errorf("the run has %d evictions instead of 100", b.evictions.count)
 		}
 	})
 }
