@@ -42,13 +42,18 @@ type transfer struct {
 	movedAt time.Duration
 }
 
-// noteProgress looks whether the client has sent or read anything since the last call.
+// noteProgress looks whether the client has sent or read anything since the last call. Input that the broker has not
+// read counts too, because a broker that lacks processor time lets the socket fill, and the client can then send no
+// more. A few acknowledgements do not count, because a stalled reader may have left them there.
 func (t *transfer) noteProgress() {
 	nc, _ := t.conn.(net.Conn)
-	if c := ownConn(nc); c != nil {
-		if moved := bytesMoved(socketOf(c)); moved != t.moved {
-			t.moved, t.movedAt = moved, t.age
-		}
+	c := ownConn(nc)
+	if c == nil {
+		return
+	}
+	socket := socketOf(c)
+	if moved := bytesMoved(socket); moved != t.moved || bytesUnread(socket) > SmallRequest {
+		t.moved, t.movedAt = moved, t.age
 	}
 }
 
