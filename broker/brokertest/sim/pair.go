@@ -35,6 +35,8 @@ type Outcome struct {
 	Erratic bool
 	// Losses has the time at which each loss was noticed, by a description that is the same in all runs.
 	Losses map[string]time.Duration
+	// Expired has the losses that follow from the expiry of a sick broker's MQTT lease after its whole time.
+	Expired []string
 	// Writes has the times of the acknowledgements, by partition.
 	Writes map[string][]time.Duration
 	// Aside says when which broker was set aside and why, and when it returned.
@@ -64,6 +66,9 @@ func recurs(first, again []harm) bool {
 
 func (o *Outcome) harms() (all []harm) {
 	for _, what := range slices.Sorted(maps.Keys(o.Losses)) {
+		if o.Erratic && slices.Contains(o.Expired, what) {
+			continue // chance decides whether a renewal gets through in time, with and without the automation
+		}
 		all = append(all, harm{what: what, from: o.Losses[what]})
 	}
 	for _, partition := range slices.Sorted(maps.Keys(o.Writes)) {

@@ -108,6 +108,9 @@ func TestVerdictOfAPair(t *testing.T) {
 	none, will := outage(0, 0), loss("will", second)
 	erratic := outage(30, 45)
 	erratic.Erratic = true
+	expired := func(erratic bool, what string) *Outcome {
+		return &Outcome{Losses: will.Losses, Erratic: erratic, Expired: []string{what}}
+	}
 	for _, c := range []struct {
 		name    string
 		on, off runs
@@ -120,6 +123,9 @@ func TestVerdictOfAPair(t *testing.T) {
 		{"a loss that some controls have", runs{will}, runs{none, none, will}, "ok"},
 		{"a loss that does not recur", runs{will, none}, runs{none}, "ok"},
 		{"a loss that recurs", runs{will, none, will}, runs{none}, "FAIL"},
+		{"a lease that expires under an erratic fault", runs{expired(true, "will")}, runs{none}, "ok"},
+		{"the same under a steady fault", runs{expired(false, "will")}, runs{none}, "FAIL"},
+		{"another loss beside such a lease", runs{expired(true, "client")}, runs{none}, "FAIL"},
 		{"an election", runs{outage(5, 11)}, runs{none}, "ok"},
 		{"a slightly longer outage", runs{outage(0, 35)}, runs{outage(1, 30)}, "ok"},
 		{"a much longer outage", runs{outage(0, 45)}, runs{outage(1, 30)}, "FAIL"},

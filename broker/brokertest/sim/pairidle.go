@@ -30,6 +30,9 @@ const (
 	exclusiveMessages = 3
 	// willWithin is longer than any lease.
 	willWithin = time.Minute
+	// mqttLeaseMin is the earliest that a fault lets an MQTT lease expire. The manual gives it 20 s from the last
+	// renewal, which may have come 1 s before the fault.
+	mqttLeaseMin = 20*second - second
 )
 
 type idleQueue struct {
@@ -40,6 +43,10 @@ type idleQueue struct {
 
 func disconnected(kind string, n *Node) string {
 	return fmt.Sprintf("the %s on broker %d was disconnected", kind, n.ID)
+}
+
+func willPublished(n *Node) string {
+	return fmt.Sprintf("the will on broker %d had been published", n.ID)
 }
 
 func willTopic(n *Node) string { return fmt.Sprint("probed/wills/", n.ID) }
@@ -134,11 +141,30 @@ func (o *observer) connectMQTT(n *Node, kind string, will *paho.WillMessage) (*p
 	}
 	lose := func(cause any) { o.lose(disconnected(kind, n), time.Now(), cause) }
 	c := paho.NewClient(paho.ClientConfig{Conn: packets.NewThreadSafeConn(socket), PacketTimeout: willWithin,
-		OnClientError:      func(err error) { lose(err) },
-		OnServerDisconnect: func(d *paho.Disconnect) { lose(d.Packet().Reason()) }})
+		OnClientError: func(err error) { lose(err) },
+		OnServerDisconnect: func(d *paho.Disconnect) {
+			if d.ReasonCode == packets.DisconnectServerBusy {
+				o.noteExpiry(kind, n)
+			}
+			lose(d.Packet().Reason())
+		}})
 	_, err = c.Connect(o.ctx,
 		&paho.Connect{ClientID: fmt.Sprint(kind, n.ID), CleanStart: true, KeepAlive: 60, WillMessage: will})
 	return c, err
+}
+
+// noteExpiry is for an MQTT client that was told of the end of its broker's lease. A broker that sends a client
+// elsewhere only closes the connection.
+func (o *observer) noteExpiry(kind string, n *Node) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.began.IsZero() || time.Since(o.began) < mqttLeaseMin {
+		return
+	}
+	o.expired[n] = append(o.expired[n], disconnected(kind, n))
+	if kind == idleWithWill {
+		o.expired[n] = append(o.expired[n], willPublished(n))
+	}
 }
 
 // checkWills notes the wills that were published, and those that were due in vain. They are retained messages.
@@ -169,7 +195,7 @@ func (o *observer) checkWills() error {
 	for _, n := range nodes {
 		switch {
 		case published(n):
-			o.lose(fmt.Sprintf("the will on broker %d had been published", n.ID), time.Now(), willTopic(n))
+			o.lose(willPublished(n), time.Now(), willTopic(n))
 		case due(n):
 			o.lose(fmt.Sprintf("the will on broker %d was due, and is lost", n.ID), time.Now(), willTopic(n))
 		}

@@ -35,11 +35,14 @@ type observer struct {
 	began  time.Time // zero before the fault
 	out    Outcome
 	stored map[int32][]history.Read // the acknowledged records, by partition
+	// expired has the losses that follow from the expiry of each broker's MQTT lease.
+	expired map[*Node][]string
 }
 
 func (r *run) newObserver() *observer {
 	o := &observer{r: r, causes: map[*Node]string{}, stored: map[int32][]history.Read{},
-		out: Outcome{Losses: map[string]time.Duration{}, Writes: map[string][]time.Duration{}}}
+		expired: map[*Node][]string{},
+		out:     Outcome{Losses: map[string]time.Duration{}, Writes: map[string][]time.Duration{}}}
 	o.ctx, o.cancel = context.WithCancel(context.Background())
 	return o
 }
@@ -220,6 +223,7 @@ func (o *observer) finish(ps *probers, sick []*Node) error {
 	defer o.mu.Unlock()
 	for _, n := range sick {
 		delete(o.out.Losses, disconnected(idleKafka, n))
+		o.out.Expired = append(o.out.Expired, o.expired[n]...)
 	}
 	o.r.outcome = &o.out
 	return nil
