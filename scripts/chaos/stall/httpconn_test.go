@@ -103,13 +103,22 @@ func (c *httpConn) call(r httpRequest, result any) error {
 	return c.err
 }
 
-// httpSend sends a request on a new connection. A chunked body takes its memory in steps, and the broker refuses a step
-// after a second so that bodies cannot wait for one another. A healthy client then sends it again.
+// httpSend sends a request on a new connection.
 func httpSend(a *actor, listener string, r httpRequest) error {
+	send := func() error { return httpDial(a, listener).call(r, nil) }
+	if r.header == httpChunked {
+		return sendChunked(a, send)
+	}
+	return send()
+}
+
+// sendChunked is for a chunked body. That takes its memory in steps, and the broker refuses a step after a second so
+// that bodies cannot wait for one another. A healthy client then sends it again.
+func sendChunked(a *actor, send func() error) error {
 	for {
-		err := httpDial(a, listener).call(r, nil)
+		err := send()
 		throttled := err != nil && strings.HasPrefix(err.Error(), "429 ")
-		if !throttled || a.stalls || r.header != httpChunked {
+		if !throttled || a.stalls {
 			return err
 		}
 	}

@@ -27,6 +27,10 @@ func httpProduce(header string) func(context.Context, *actor, [][]byte) error {
 }
 
 func httpProduceV3(_ context.Context, a *actor, bodies [][]byte) error {
+	return sendChunked(a, func() error { return httpStreamV3(a, bodies) })
+}
+
+func httpStreamV3(a *actor, bodies [][]byte) error {
 	c := httpDial(a, "http")
 	var clusters struct {
 		Data [1]struct {
