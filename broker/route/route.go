@@ -232,13 +232,27 @@ func (r *Router) leaderOf(p *metadata.Partition, h *replicas.Replica) api.Broker
 			}
 		}
 	}
-	if leader == api.NoBroker && r.LinkFailed != nil && r.LinkFailed(p.Leader) {
+	if r.LinkFailed != nil && r.LinkFailed(p.Leader) && (leader == api.NoBroker || missedElection(p, h)) {
 		leader = p.Leader
 	}
 	if leader == r.ID || !r.Serves(leader) {
 		return api.NoBroker
 	}
 	return leader
+}
+
+// missedElection reports whether the metadata has a later term than the replica h, which may be nil. A replica that
+// does not hear the new leader keeps naming the old one.
+func missedElection(p *metadata.Partition, h *replicas.Replica) bool {
+	if h == nil {
+		return false
+	}
+	open := h.Open()
+	if open == nil {
+		return false
+	}
+	_, term := open.Leader()
+	return int32(term) < p.LeaderEpoch
 }
 
 // LeaderElsewhere is the error for who asked this broker about a partition that another one leads (CodeNotLeader), or

@@ -46,9 +46,10 @@ var keptSeeds = []struct {
 	name string
 	seed uint64
 }{
-	{"", 570762992754},     // a broker is killed while it stops, and starts again
-	{"", 570762992664},     // the same
-	{"sick", 570762993136}, // a topic is created while a broker is cut off
+	{"", 570762992754},      // a broker is killed while it stops, and starts again
+	{"", 570762992664},      // the same
+	{"sick", 570762993136},  // a topic is created while a broker is cut off
+	{"pairs", 196703398881}, // a leadership moves on to a broker behind a failed link
 }
 
 // planOf is a named plan, or the random one of a seed.
