@@ -38,11 +38,11 @@ func (r *Replica) RetentionBlocked() (oldest record.Offset, bytes int64) {
 	return oldest, bytes
 }
 
-// sizeBetween measures the segments that begin after one offset and end by another. It leaves out condensed segments,
-// whose offsets do not tell how many records they have.
+// sizeBetween measures the segments that begin after one offset and end by another. The records include those that
+// expiry has removed, and which were therefore settled.
 func sizeBetween(segments []raftlog.SegmentInfo, after, to record.Offset, gaps record.Gaps) (bytes, records int64) {
 	for _, seg := range segments {
-		if seg.BaseOffset > after && seg.NextOffset <= to && seg.Sealed && !seg.Condensed {
+		if seg.BaseOffset > after && seg.NextOffset <= to && seg.Sealed {
 			bytes += seg.Bytes
 			records += gaps.Distance(seg.BaseOffset, seg.NextOffset)
 		}

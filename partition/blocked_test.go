@@ -1,9 +1,11 @@
 package partition
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/proto/record/recordtest"
 )
 
 // backlogMachine is a Keeper that needs so many records, from one offset on.
@@ -37,5 +39,24 @@ func TestRetentionBlocked(t *testing.T) {
 				t.Errorf("%d bytes stay behind offset %d", bytes, oldest)
 			}
 		})
+	}
+}
+
+// countedPins is a pinMachine that counts its pins.
+type countedPins struct{ *pinMachine }
+
+func (m countedPins) TotalBacklog(record.Offset, bool) int64 { return int64(len(m.pinned())) }
+
+// Each batch has a key of its own, so expiry leaves a quarter of the records behind the old one.
+func TestRetentionBlockedByTheLatestOfEachKey(t *testing.T) {
+	c := newCluster(t, 1, withPins, func(cfg *Config) { cfg.Machine = countedPins{cfg.Machine.(*pinMachine)} })
+	c.command(pinCommand, 0)
+	for i := range 300 {
+		c.mustAppend(recordtest.Batch(4, 250, recordtest.Keys(func(int) []byte { return fmt.Append(nil, i) })))
+	}
+	n := c.leader()
+	n.mustExpire()
+	if oldest, bytes := n.rep.RetentionBlocked(); oldest != 0 || bytes < 250*250 {
+		t.Errorf("%d bytes stay behind offset %d", bytes, oldest)
 	}
 }

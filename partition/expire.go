@@ -101,7 +101,8 @@ func (r *Replica) MayExpire() bool {
 // ExpiryBacklog is the size of the segments that a pass may have to read. It only looks at memory.
 func (r *Replica) ExpiryBacklog() int64 {
 	s := r.settings.Load()
-	bytes, _ := sizeBetween(r.log.Segments(), r.firstNeeded(s), r.released(s), record.Gaps{})
+	whole := slices.DeleteFunc(r.log.Segments(), func(seg raftlog.SegmentInfo) bool { return seg.Condensed })
+	bytes, _ := sizeBetween(whole, r.firstNeeded(s), r.released(s), record.Gaps{})
 	return bytes
 }
 

@@ -19,7 +19,7 @@ func (h *Replica) RetentionWarning() string {
 	if err != nil || bytes < free/blockedFreeShare {
 		return ""
 	}
-	return fmt.Sprintf("%s/%d keeps %d MiB of acknowledged messages beyond its retention, because the message at "+
+	return fmt.Sprintf("%s/%d keeps %d MiB beyond its retention, because the message at "+
 		"offset %d is not acknowledged; broker %d has %d MiB free",
 		h.TP.Topic, h.TP.Partition, bytes>>20, oldest, h.m.cfg.ID, free>>20)
 }
