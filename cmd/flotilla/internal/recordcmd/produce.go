@@ -74,9 +74,9 @@ const flushTimeout = 5 * time.Second
 const produceLong = `Produce one record per line of standard input or a file. gzip input is decompressed automatically.
 
 If the whole input is JSON, an indented object is one record, and an indented array gives one per element.
-A file named *.json is checked first, and refused if it has a mistake. On Linux, < FILE is the same as
---file FILE. Other input is checked for 4MiB, and a pipe for at most one second. If it stops being JSON
-later, the rest is read as lines, with a warning. A mistake after 1MiB of an array ends the command.
+An indented *.json file is checked first, and refused if it has a mistake. On Linux, < FILE is the same
+as --file FILE. Other input is checked for 4MiB, and a pipe for at most one second. If it stops being
+JSON later, the rest is read as lines, with a warning. A mistake after 1MiB of an array ends the command.
 --input-format lines never looks for JSON; json requires it, and also splits arrays on one line.
 
 Records have no key without --key, --key-json, --key-separator or --key-regex. The value is the
