@@ -240,7 +240,7 @@ func testConn(t testing.TB, p purpose, dialled bool) *conn {
 		inbound: map[inboundKey]*conn{}, raw: map[net.Conn]struct{}{}, handlers: map[Method]Handler{},
 		queued:   window{maxCount: 10, maxBytes: 1 << 20},
 		evidence: map[raft.ServerAddress]*evidence{}, closed: true}
-	tr.ctx = context.Background()
+	tr.ctx, tr.claims = context.Background(), newClaimRounds(tr)
 	tr.cfg.MaxSnapshotBytes, tr.cfg.MaxFrameBytes, tr.cfg.HeartbeatWindow = 1<<20, 1<<20, time.Hour
 	a, b := net.Pipe()
 	c := newConn(tr, a, nil, "1", p, dialled)
