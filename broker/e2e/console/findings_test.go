@@ -101,8 +101,7 @@ func testReasonsOfDeadLetters(s suite) {
 	// A queue that passes dead letters on is a work queue again when its failed messages are gone.
 	s.ok(ch.QueuePurge("loop-rejected", false))
 	send("loop-rejected", "")
-	send("loop-rejected", "")
-	s.root().shows("/metrics", `backlog_messages{kind="queue",reader="loop-rejected",topic="loop-rejected"} 2`)
+	s.root().shows("/metrics", `backlog_messages{kind="queue",reader="loop-rejected",topic="loop-rejected"} 1`)
 }
 
 // The group commits the same offset again and again, while records arrive.

@@ -106,8 +106,9 @@ func (m *Service) idleDeadLetters(ctx context.Context, s *metadata.State) (entri
 	defer cancel()
 	for r, found := range m.survey.measure(ctx, topics, refs, question{LocalOnly: true, Deaths: true}).measures {
 		// An exchange also routes ordinary messages, so a queue that has had workers needs a reason in its messages.
-		neverRead := routed[r.Topic] && found.Rates.Deliveries().Total == 0
-		failures := found.Death.isFailure(neverRead || s.MayGetDeadLetters(r.Topic))
+		// An operator who looks at a message and puts it back is no worker.
+		neverServed := routed[r.Topic] && found.finished() == 0
+		failures := found.Death.isFailure(neverServed || s.MayGetDeadLetters(r.Topic))
 		if found.unattended() && (failures || !found.young()) {
 			entries = append(entries,
 				readers.Entry{Topic: r.Topic, Kind: readers.Queue, Name: r.Topic, Backlog: found.Backlog, Failures: failures})

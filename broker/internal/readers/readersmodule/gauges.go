@@ -166,7 +166,7 @@ func (g *gauges) measure(ctx context.Context, attended bool) *surveyed {
 	if attended && len(refs) > 0 {
 		g.findDeadLetterRoutes(ctx)
 	}
-	measures := g.survey.measure(ctx, topics, refs, question{LocalOnly: !attended}).measures
+	measures := g.survey.measure(ctx, topics, refs, question{LocalOnly: !attended, Positions: attended}).measures
 	out.stalls = g.observe(measures, time.Now())
 	if attended {
 		g.findDeaths(ctx, s, topics, measures)
@@ -199,10 +199,21 @@ func (g *gauges) findDeadLetterRoutes(ctx context.Context) {
 	}
 }
 
-// sighting is what the messages of a queue have said, and its backlog at that time.
+// sighting is what the messages of a queue have said, and its extent at that time.
 type sighting struct {
 	death
-	backlog int64
+	extent extent
+}
+
+// extent changes when messages arrive or leave, also if their number stays the same.
+type extent struct{ backlog, oldestOffsets int64 }
+
+func (m *measure) extent() extent {
+	e := extent{backlog: m.Backlog}
+	for _, p := range m.Positions {
+		e.oldestOffsets += int64(p.Offset)
+	}
+	return e
 }
 
 // findDeaths reads the targets of dead letters whose backlog has changed, and is not empty. A queue in which dead
@@ -217,7 +228,7 @@ func (g *gauges) findDeaths(ctx context.Context, s *metadata.State, topics []*me
 			continue
 		}
 		deaths[t.Name] = last
-		changed := sizes[r] != nil && sizes[r].Backlog > 0 && sizes[r].Backlog != last.backlog
+		changed := sizes[r] != nil && sizes[r].Backlog > 0 && sizes[r].extent() != last.extent
 		if changed && (last.death != deathByFailure || !g.endsDeadLetters(s, t.Name)) {
 			unsure = append(unsure, r)
 		}
@@ -226,7 +237,7 @@ func (g *gauges) findDeaths(ctx context.Context, s *metadata.State, topics []*me
 		if g.endsDeadLetters(s, r.Topic) {
 			m.Death = max(m.Death, deaths[r.Topic].death)
 		}
-		deaths[r.Topic] = sighting{m.Death, m.Backlog}
+		deaths[r.Topic] = sighting{m.Death, sizes[r].extent()}
 	}
 	g.deaths = deaths
 }

@@ -53,10 +53,14 @@ func (g *gauges) observe(measures map[ref]*measure, at time.Time) (found []stall
 	return found
 }
 
+// finished counts the messages that workers have taken for good since the leaders were elected.
+func (m *measure) finished() int64 {
+	return m.Rates.Of(rate.Acknowledged, rate.DeliveredNoAck, rate.GotNoAck).Total
+}
+
 func (m *measure) observation(at time.Time) readers.Observation {
 	o := readers.Observation{At: at, Backlog: m.Backlog, Ready: m.Ready, InFlight: m.InFlight, AgeMs: m.AgeMs,
-		Delivered: m.Rates.Deliveries().Total,
-		Finished:  m.Rates.Of(rate.Acknowledged, rate.DeliveredNoAck, rate.GotNoAck).Total}
+		Delivered: m.Rates.Deliveries().Total, Finished: m.finished()}
 	if m.Cursor {
 		o.Delivered, o.Finished = readers.Unknown, readers.Unknown
 	}
