@@ -232,7 +232,7 @@ func TestReconcileWithoutTheFirst(t *testing.T) {
 	}
 }
 
-// The appends to a broker that is gone wait for its return, here for longer than the test. Nothing else waits with them.
+// The appends to a broker that is gone wait for its return, here for longer than the test. Nothing else waits.
 func TestNothingWaitsForABrokerThatNeverReturns(t *testing.T) {
 	c := newCluster(t, 0)
 	c.awayMax = 10 * patience
