@@ -9,6 +9,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/health"
 	"github.com/flotilla-log/flotilla/broker/metadata"
+	"github.com/flotilla-log/flotilla/partition"
 )
 
 // handOverByDetour moves the leaderships whose voters in service all lie behind failed links. Such a voter lacks
@@ -32,7 +33,7 @@ func (b *Broker) handOverByDetour() {
 		if via == nil {
 			continue
 		}
-		if err := r.TransferLeadership(ctx, via); err != nil {
+		if err := r.TransferFor(ctx, via, partition.ReasonBrokerAside); err != nil {
 			b.log.Debug("transferring leadership around a failed link", "partition", h.Name(), "error", err)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/broker/replicas"
+	"github.com/flotilla-log/flotilla/partition"
 )
 
 const (
@@ -172,6 +173,10 @@ func (b *Broker) handOverOnce(
 	}
 	stopping := b.othersStopping(ctx, fit)
 	asked := time.Now()
+	reason := partition.ReasonBrokerAside
+	if b.stopping.Load() {
+		reason = partition.ReasonShutdown
+	}
 	var g errgroup.Group
 	g.SetLimit(transfersAtOnce)
 	n := 0
@@ -195,7 +200,7 @@ func (b *Broker) handOverOnce(
 		g.Go(func() error {
 			defer endTurn()
 			if r := h.Open(); r != nil && ctx.Err() == nil {
-				if err := r.TransferLeadership(ctx, &to); err != nil && ctx.Err() == nil {
+				if err := r.TransferFor(ctx, &to, reason); err != nil && ctx.Err() == nil {
 					b.log.Debug("transferring leadership", "partition", h.Name(), "error", err)
 				}
 			}

@@ -243,6 +243,9 @@ type Event struct {
 	Term     uint64
 	Servers  []raft.Server // EventConfiguration
 	Err      error         // EventFailed
+	// Reason is that of an EventLeader or an EventNotLeader. It is empty if the replica is being closed.
+	Reason   transport.Reason
+	Replaced raft.ServerAddress // EventLeader: the leader before, if it is known
 }
 
 func (c Config) withDefaults() (Config, error) {

@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/partition/shim"
+	"github.com/flotilla-log/flotilla/partition/transport"
 )
 
 // leadership is what reconsider knew and told last. Only reconsider touches it.
@@ -61,7 +62,8 @@ func (r *Replica) reconsider() {
 	}
 	if leads && r.serving.Load() == term && r.led.told != term {
 		r.led.told = term
-		r.emit(Event{Type: EventLeader, Leader: addr, LeaderID: id, Term: term})
+		reason, replaced := r.group.TakeCandidacy()
+		r.emit(Event{Type: EventLeader, Leader: addr, LeaderID: id, Term: term, Reason: reason, Replaced: replaced})
 	}
 	if addr != r.led.leader || id != r.led.id {
 		r.led.leader, r.led.id = addr, id
@@ -90,7 +92,7 @@ func (r *Replica) stepAside() {
 	r.seq.follow()
 	r.watchers.wakeAll(false)
 	if r.led.told != 0 {
-		r.emit(Event{Type: EventNotLeader, Term: r.led.told})
+		r.emit(Event{Type: EventNotLeader, Term: r.led.told, Reason: r.whyNotLeader(r.led.told)})
 	}
 	r.led.term, r.led.told = 0, 0
 }
@@ -129,10 +131,15 @@ func (r *Replica) Leader() (raft.ServerAddress, uint64) {
 // then are told who leads. It returns nil when this replica no longer leads, ErrBusy if another change is under way,
 // and ErrNotLeader.
 func (r *Replica) TransferLeadership(ctx context.Context, to *raft.Server) error {
+	return r.TransferFor(ctx, to, ReasonRequested)
+}
+
+// TransferFor is TransferLeadership with the reason for the EventNotLeader.
+func (r *Replica) TransferFor(ctx context.Context, to *raft.Server, reason transport.Reason) error {
 	if err := r.serves(); err != nil {
 		return err
 	}
-	return r.changing(ctx, func() (raft.Future, func(), error) { return r.transfer(ctx, to) })
+	return r.changing(ctx, func() (raft.Future, func(), error) { return r.transfer(ctx, to, reason) })
 }
 
 // changing makes one change of the configuration or the leadership, while no other is made. If ctx ends first, the

@@ -123,7 +123,7 @@ func (r *Replica) begin(ctx context.Context, s step, index uint64) (raft.Future,
 	case stepAddVoter:
 		return r.raft.AddVoter(s.server.ID, s.server.Address, index, configTimeout), undo, nil
 	case stepTransfer:
-		return r.transfer(ctx, &s.server)
+		return r.transfer(ctx, &s.server, ReasonReassigned)
 	}
 	return nil, nil, errors.New("no such step")
 }

@@ -53,8 +53,8 @@ type Replica struct {
 	terms    keyIndexing
 	gaps     atomic.Pointer[knownGaps]
 
-	transferStarted atomic.Pointer[time.Time]
-	hold            atomic.Pointer[<-chan struct{}] // see HoldCommands
+	lastTransfer atomic.Pointer[startedTransfer]
+	hold         atomic.Pointer[<-chan struct{}] // see HoldCommands
 
 	// serving is the term in which this replica's barrier went through, 0 if it does not lead.
 	serving       atomic.Uint64

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/flotilla-log/flotilla/partition/shim"
+	"github.com/flotilla-log/flotilla/partition/transport"
 )
 
 const (
@@ -35,7 +36,9 @@ func (r *Replica) sendAgain() {
 
 // transfer starts a transfer of leadership; proposals wait until undo is called. They do not wait while the successor
 // catches up with the entries that are already there.
-func (r *Replica) transfer(ctx context.Context, to *raft.Server) (f raft.Future, undo func(), err error) {
+func (r *Replica) transfer(
+	ctx context.Context, to *raft.Server, reason transport.Reason,
+) (f raft.Future, undo func(), err error) {
 	present := r.raft.LastIndex()
 	if _, err := r.successor(ctx, to, present); err != nil {
 		return nil, nil, err
@@ -62,15 +65,15 @@ func (r *Replica) transfer(ctx context.Context, to *raft.Server) (f raft.Future,
 		return nil, nil, err
 	}
 	_, term := r.Leader()
-	r.transferStarted.Store(new(time.Now()))
+	r.lastTransfer.Store(&startedTransfer{at: time.Now(), term: term, reason: reason})
 	return &transferFuture{Future: r.raft.LeadershipTransferToServer(to.ID, to.Address), r: r,
 		term: term}, undo, nil
 }
 
 // TransferStarted returns when this replica last asked a successor to take over its leadership, or the zero time.
 func (r *Replica) TransferStarted() time.Time {
-	if t := r.transferStarted.Load(); t != nil {
-		return *t
+	if t := r.lastTransfer.Load(); t != nil {
+		return t.at
 	}
 	return time.Time{}
 }

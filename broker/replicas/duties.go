@@ -291,7 +291,7 @@ func (h *Replica) preferLeader(r *partition.Replica) time.Duration {
 	}
 	ctx, cancel := context.WithTimeout(h.ctx, m.cfg.Timing.CallTimeout)
 	defer cancel()
-	if err := r.TransferLeadership(ctx, &server); err != nil {
+	if err := r.TransferFor(ctx, &server, partition.ReasonPreferred); err != nil {
 		h.log.Debug("transferring leadership to the preferred leader", "broker", preferred.Broker, "error", err)
 		h.duties.preferredSince = time.Time{}
 	}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/flotilla-log/flotilla/partition"
 )
 
 const (
@@ -92,7 +94,7 @@ func (h *Replica) handToSpace() {
 		h.log.Info("the disk is full: transferring leadership", "to", s.Address)
 		ctx, cancel := context.WithTimeout(h.ctx, h.m.cfg.Timing.CallTimeout)
 		defer cancel()
-		if err := r.TransferLeadership(ctx, &s); err != nil {
+		if err := r.TransferFor(ctx, &s, partition.ReasonDiskFull); err != nil {
 			h.log.Debug("transferring leadership from a full disk", "error", err)
 		}
 		return

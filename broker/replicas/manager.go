@@ -59,6 +59,8 @@ type Manager struct {
 	rebuilds rebuilds
 	reporter *leaders.Reporter
 
+	leaderLog *leaderLog
+
 	moveWatchers atomic.Pointer[[]func(api.TopicPartition)] // replaced with mu held
 
 	shortages shortages
@@ -110,6 +112,7 @@ func New(cfg Config) (*Manager, error) {
 		tails:     tailCache{turn: make(chan struct{}, 1)},
 	}
 	m.removals = newRemovals(m)
+	m.leaderLog = newLeaderLog(m.log)
 	m.reporter = leaders.NewReporter(cfg.Metadata, cfg.Timing.CallTimeout, m.log)
 	m.relist.Store(true)
 	m.ctx, m.cancel = context.WithCancel(context.Background())
@@ -127,6 +130,7 @@ func (m *Manager) SqueezeCache(short bool) { m.tail.Squeeze(short) }
 func (m *Manager) Start() {
 	go m.reporter.Run()
 	go m.run()
+	m.loops.Go(m.logLeaders)
 }
 
 // Tend answers other brokers, and begins to look for damage, for replicas that differ, for a full disk, and for what to
@@ -162,6 +166,7 @@ func (m *Manager) Close() {
 	}
 	m.removals.wg.Wait()
 	m.loops.Wait()
+	m.leaderLog.flush()
 }
 
 // WakeAll makes the manager and all replicas look again: a broker came or went.

@@ -434,12 +434,14 @@ func (h *Replica) onEvent(e partition.Event, failure chan error) {
 		}
 	case partition.EventLeader:
 		h.m.cfg.Metrics.Elections.Inc()
+		h.m.leaderLog.note(h.name, e)
 	case partition.EventLeaderChanged:
 		if string(e.LeaderID) == h.ServerID {
 			h.elected.Store(new(time.Now()))
 		}
 	case partition.EventNotLeader:
 		h.inflow.Store(new(rate.Meter))
+		h.m.leaderLog.note(h.name, e)
 	}
 	h.wakeUp()
 	h.moved()

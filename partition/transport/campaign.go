@@ -79,6 +79,7 @@ func (g *Group) header() raft.RPCHeader {
 // elected: it would wait for its election timeout before it stands again, and hashicorp/raft offers no other way out of
 // the candidacy.
 func (g *Group) Campaign(stuck uint64) bool {
+	g.noteCampaign()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.ended || g.backlogged() {

@@ -181,6 +181,11 @@ func (r *claimRounds) wakeUp() {
 // some rounds. leader and term are what this replica believes. Disowned is about leaders whose brokers are heard; for
 // the others there is Gone. It is also true of a leader that is sick or commits nothing (standing.go).
 func (g *Group) Disowned(leader raft.ServerAddress, term uint64) bool {
+	return g.whyDisowned(leader, term) != ""
+}
+
+// whyDisowned returns the evidence for Disowned, or "" if there is none.
+func (g *Group) whyDisowned(leader raft.ServerAddress, term uint64) Reason {
 	now, round := g.t.now(), g.t.claims.heardFrom(leader)
 	s := &g.claims
 	s.mu.Lock()
@@ -188,11 +193,16 @@ func (g *Group) Disowned(leader raft.ServerAddress, term uint64) bool {
 	if s.leader != leader || s.leaderTerm != term {
 		s.leader, s.leaderTerm, s.round, s.at, s.ended = leader, term, round, now, 0
 	}
-	stalled := g.t.deposesStalled.Load() && s.uncommitted.stalled(term, now, g.t.cfg.ClaimEvery)
-	if stalled || g.t.deposes(leader) {
-		return true
+	unclaimed := round >= s.round+claimsMissed && now-s.at >= claimsMissed*g.t.cfg.ClaimEvery
+	switch {
+	case g.t.deposes(leader):
+		return ReasonSetAside
+	case s.ended == term, unclaimed:
+		return ReasonSteppedDown
+	case g.t.deposesStalled.Load() && s.uncommitted.stalled(term, now, g.t.uncommittedLimit(), g.t.cfg.ClaimEvery):
+		return ReasonUncommitted
 	}
-	return s.ended == term || round >= s.round+claimsMissed && now-s.at >= claimsMissed*g.t.cfg.ClaimEvery
+	return ""
 }
 
 // Silence returns for how long a server has not agreed that this replica leads. ok is false if no claim of the term
@@ -269,6 +279,7 @@ func (r *claimRounds) round(now time.Duration) {
 	r.awake.Add(int64(min(passed, r.t.cfg.ClaimEvery*3/2)))
 	r.no++
 	r.end = 0
+	r.t.flushTimes.age(now)
 	for _, g := range r.allGroups() {
 		g.claimIn(now, time.Duration(r.awake.Load()))
 	}

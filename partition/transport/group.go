@@ -100,6 +100,7 @@ type Group struct {
 	preVote   atomic.Pointer[func(*raft.RequestPreVoteRequest) (granted, answered bool)]
 	vote      atomic.Pointer[func(*raft.RequestVoteRequest)]
 	claimant  atomic.Pointer[Claimant]
+	candidacy atomic.Pointer[candidacy]
 	claims    groupClaims
 
 	busyUntil atomic.Int64           // pipelineIdle after commands were last sent, in the transport's clock
@@ -307,7 +308,10 @@ func (g *Group) flush(index uint64) error {
 	if g.opts.Flush == nil {
 		return nil
 	}
-	return g.opts.Flush(index)
+	began := g.t.now()
+	err := g.opts.Flush(index)
+	g.t.flushTimes.note(g.t.now() - began)
+	return err
 }
 
 // flushFor is flush in a follower, for a request with these flags.

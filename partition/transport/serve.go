@@ -89,6 +89,7 @@ func (c *conn) serveControl(h header, payload []byte) error {
 	case *raft.RequestVoteRequest:
 		c.t.admit(h, r)
 	case *raft.TimeoutNowRequest:
+		c.t.noteTransfer(h.group, c.peer)
 		c.t.unstick(h.group)
 	}
 	c.t.deliver(newServed(h, command, len(payload), c))

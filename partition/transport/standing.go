@@ -22,8 +22,17 @@ const (
 	Hung               // it may store no term or vote: all followers replace its leaders, and it stands last
 )
 
-// uncommittedMax is how long a leader may go on with claims without committing an entry that a follower has stored.
-const uncommittedMax = 5 * time.Second
+// A leader may go on with claims for uncommittedMin without committing an entry that a follower has stored. A follower
+// whose own disk is saturated would do no better as the leader. It allows uncommittedFactor times its own longest
+// recent wait for the disk, up to uncommittedMax.
+const (
+	uncommittedMin, uncommittedMax = 5 * time.Second, 30 * time.Second
+	uncommittedFactor              = 8
+)
+
+func (t *Transport) uncommittedLimit() time.Duration {
+	return min(max(uncommittedFactor*t.flushTimes.longest(), uncommittedMin), uncommittedMax)
+}
 
 var errHung = errors.New("the broker's disk hangs")
 
@@ -118,6 +127,6 @@ func (u *uncommitted) claimed(term, commit uint64, now time.Duration) {
 }
 
 // stalled needs both the time and the claims that belong to it, so a pause of either broker is no stall.
-func (u *uncommitted) stalled(term uint64, now, claimEvery time.Duration) bool {
-	return u.term == term && u.claims > int(uncommittedMax/claimEvery) && now-u.since >= uncommittedMax
+func (u *uncommitted) stalled(term uint64, now, limit, claimEvery time.Duration) bool {
+	return u.term == term && u.claims > int(limit/claimEvery) && now-u.since >= limit
 }

@@ -1,8 +1,12 @@
 package transport
 
 import (
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 func TestOnlyALeaderWithoutProgressIsStalled(t *testing.T) {
@@ -25,8 +29,60 @@ func TestOnlyALeaderWithoutProgressIsStalled(t *testing.T) {
 			now += tc.apart
 			u.claimed(2, tc.commit(i), now)
 		}
-		if got := u.stalled(2, now, every); got != tc.want || u.stalled(3, now, every) {
+		if got := u.stalled(2, now, uncommittedMin, every); got != tc.want || u.stalled(3, now, uncommittedMin, every) {
 			t.Errorf("%s: stalled is %v", name, got)
 		}
+	}
+}
+
+func TestAFollowerOnASaturatedDiskWaitsLongerForCommits(t *testing.T) {
+	for name, tc := range map[string]struct{ flush, ago, want time.Duration }{
+		"a fast disk":                {10 * time.Millisecond, 0, 5 * time.Second},
+		"a short pause":              {600 * time.Millisecond, 0, 5 * time.Second},
+		"a saturated disk":           {1500 * time.Millisecond, 0, 12 * time.Second},
+		"a disk that has recovered":  {3 * time.Second, 31 * time.Second, 5 * time.Second},
+		"a disk that is ever slower": {10 * time.Second, -1, 30 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				tr, err := New(Config{Local: "2", Listener: make(pipeListener), Resolve: newFleet(t).resolve})
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer tr.Close()
+				tr.DeposeStalledLeaders(true)
+				g, err := tr.Group(1, GroupOptions{ServerID: "2", Flush: func(uint64) error { time.Sleep(tc.flush); return nil }})
+				if err != nil {
+					t.Fatal(err)
+				}
+				g.SetClaimant(&claimant{term: 5, leader: "1", commit: 7})
+				_ = g.flush(8)
+				time.Sleep(tc.ago)
+				if tc.ago < 0 {
+					var load sync.WaitGroup
+					defer load.Wait()
+					load.Go(func() {
+						for range 4 {
+							_ = g.flush(8)
+						}
+					})
+				}
+				g.acknowledged(&raft.AppendEntriesRequest{Term: 5, PrevLogEntry: 7, Entries: []*raft.Log{{Index: 8, Term: 5}}})
+				claim := func() { tr.answerClaim("1", 1, serverHash("2"), 5, 7) }
+				began := time.Now()
+				for claim(); !g.Disowned("1", 5); claim() {
+					if time.Since(began) > time.Minute {
+						t.Fatal("the leader is never replaced")
+					}
+					time.Sleep(tr.cfg.ClaimEvery)
+				}
+				if got := time.Since(began); got < tc.want || got > tc.want+tr.cfg.ClaimEvery {
+					t.Errorf("the leader is replaced after %v, want %v", got, tc.want)
+				}
+				if got := g.whyDisowned("1", 5); got != ReasonUncommitted {
+					t.Errorf("the reason is %q", got)
+				}
+			})
+		})
 	}
 }

@@ -221,6 +221,7 @@ type Transport struct {
 
 	standings      atomic.Pointer[map[raft.ServerAddress]Standing]
 	deposesStalled atomic.Bool
+	flushTimes     flushTimes
 
 	knownSince time.Duration // when the cluster ID was first seen; only the sweeper's
 	sweeps     atomic.Uint64

@@ -48,6 +48,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -161,6 +162,8 @@ type Elector struct {
 	lags    map[raft.ServerID]*lag // this and the next two are only Round's
 	term    uint64                 // of lags
 	yielded time.Time              // when raft was last asked to step down
+
+	lostQuorum atomic.Uint64 // the term in which that was
 
 	unwatch func()
 	wg      sync.WaitGroup // the try under way

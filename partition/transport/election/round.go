@@ -48,11 +48,15 @@ func (e *Elector) Round() transport.Claim {
 	if now := e.now(); !e.confirmed(term, servers) && now.Sub(e.yielded) > Lease {
 		e.log.Debug("stepping down: lost contact with the quorum", "term", term)
 		e.yielded = now
+		e.lostQuorum.Store(term)
 		e.group.StepDown(term)
 	}
 	e.push(term, servers)
 	return transport.Claim{Term: term, Commit: commit, Servers: servers}
 }
+
+// LostQuorum reports whether this replica has given up the leadership of a term because no quorum agreed with it.
+func (e *Elector) LostQuorum(term uint64) bool { return e.lostQuorum.Load() == term }
 
 // follow begins with tries if there is no leader and none are under way. It makes up for events that were missed.
 func (e *Elector) follow(term uint64) {
