@@ -30,9 +30,20 @@ type fsm struct {
 	contain         func(Task, func()) error // Config.Contain; may be nil
 	halted          error                    // why no entry is applied any more
 	spacing         boundarySpacing
+	contained       containedApply
 
 	source      *raftlog.Log // has the data of deferred entries
 	replayBytes atomic.Int64 // sinceCheckpoint if an early checkpoint is worthwhile, else 0; changes under state.mu
+}
+
+// containedApply holds the arguments and the result of applyLocked while it runs within contain. A closure would be
+// allocated for each group of entries.
+type containedApply struct {
+	logs []*raft.Log
+	out  []any
+	sum  applySummary
+	err  error
+	run  func()
 }
 
 // applySummary tells what a group of entries changed.
@@ -78,11 +89,18 @@ func (f *fsm) applyAll(logs []*raft.Log, out []any, sum *applySummary) (err erro
 	if f.contain == nil {
 		return f.applyLocked(logs, out, sum)
 	}
-	if caught := f.contain(TaskState, func() { err = f.applyLocked(logs, out, sum) }); caught != nil {
+	s := &f.contained
+	if s.run == nil {
+		s.run = func() { s.err = f.applyLocked(s.logs, s.out, &s.sum) }
+	}
+	s.logs, s.out, s.sum = logs, out, *sum
+	caught := f.contain(TaskState, s.run)
+	s.logs, s.out, *sum = nil, nil, s.sum
+	if caught != nil {
 		f.state.torn = true
 		return caught
 	}
-	return err
+	return s.err
 }
 
 func (f *fsm) applyLocked(logs []*raft.Log, out []any, sum *applySummary) error {

@@ -201,6 +201,7 @@ func devConfigs(a *cli.App, o devOptions) ([]broker.Config, error) {
 // brokers are shut down when it returns.
 func serve(ctx context.Context, a *cli.App, brokers []*broker.Broker, orderly time.Duration) error {
 	wakeLess()
+	dropRaftLabels()
 	failed := make(chan error, len(brokers))
 	stop := make(chan struct{})
 	var watchers errgroup.Group

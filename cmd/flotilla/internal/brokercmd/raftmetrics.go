@@ -1,0 +1,10 @@
+package brokercmd
+
+import metrics "github.com/hashicorp/go-metrics/compat"
+
+// dropRaftLabels spares hashicorp/raft a copy of the labels of its own metrics, four times in each batch. Nothing in
+// this process reads those metrics. The setting is global, so a program that embeds a broker has to decide for itself.
+func dropRaftLabels() {
+	noLabels := []string{} // nil would allow all
+	metrics.UpdateFilterAndLabels(nil, nil, noLabels, nil)
+}
