@@ -54,3 +54,25 @@ func TestGetHeader(t *testing.T) {
 		t.Errorf("behind the end: %v", err)
 	}
 }
+
+// A follower whose entries have left the tail cache reads the header of each, and then all of it.
+func TestReadOfAnEntryPassesNoOlderLargeFrames(t *testing.T) {
+	const size = 62 << 10
+	fs := &countingFS{FS: newMem(t)}
+	opts := testOptions(fs)
+	opts.TailCacheBytes, opts.SegmentBytes = -1, 8<<20
+	l := mustOpen(t, opts)
+	defer l.Close()
+	fill(t, l, 30, size)
+	if _, err := l.GetHeader(1, new(raft.Log)); err != nil { // leaves a cursor
+		t.Fatal(err)
+	}
+	fs.read.Store(0)
+	var got raft.Log
+	if _, err := l.GetHeader(25, &got); err != nil || got.Index != 25 {
+		t.Fatalf("got entry %d, %v", got.Index, err)
+	}
+	if n := fs.read.Load(); n > entryChunk {
+		t.Errorf("%d bytes were read for one header", n)
+	}
+}

@@ -338,11 +338,15 @@ func (l *Log) locateIndex(i Index) (p place, indexed bool, err error) {
 	}
 	p = place{seg: seg, version: l.version, end: seg.end, upper: seg.end}
 	p.from, p.known = l.cursors.take(p, func(c point) bool { return c.index == i })
-	if !p.known {
-		p.from, p.known = l.cursors.take(p, func(c point) bool { return c.shortlyBefore(i) })
+	if p.known {
+		return p, true, nil
 	}
-	if !p.known && seg.points != nil {
+	if seg.points != nil {
 		p.from = seg.points.byIndex(i)
+	}
+	// From a cursor before the index's point, the read would pass older frames, which may have left the page cache.
+	if c, ok := l.cursors.take(p, func(c point) bool { return c.shortlyBefore(i) && c.pos >= p.from.pos }); ok {
+		p.from, p.known = c, true
 	}
 	return p, p.known || seg.points != nil, nil
 }
