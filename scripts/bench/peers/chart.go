@@ -17,7 +17,7 @@ const (
 	rateDetail    = "Records per second; more is better"
 	latencyDetail = "Milliseconds from end to end, p50; less is better"
 
-	panelWidth, panelHeight, barWidth, chartMargin = 420, 132, 270, 20
+	panelWidth, panelHeight, barWidth, chartMargin = 440, 155, 250, 20
 )
 
 var chartPanels = []chartPanel{
@@ -30,7 +30,8 @@ var chartPanels = []chartPanel{
 }
 
 var chartBars = []struct{ column, name, colour string }{
-	{ourName, "Flotilla", "#0b63ce"}, {kafkaName, "Kafka", "#e08a1e"}, {floorName, "Baseline", "#c3c9d1"},
+	{ourName, "Flotilla", "#0b63ce"}, {kafkaName, "Kafka by default", "#e08a1e"},
+	{syncedName, syncedName, "#8a4f0a"}, {floorName, "Baseline", "#c3c9d1"},
 }
 
 func chartOfFiles(path string, files []string) error {
@@ -65,7 +66,7 @@ func writeChart(path, tables string) error {
 <title>Flotilla beside Kafka and the baseline under the keyed load</title>
 <rect width="100%%" height="100%%" rx="6" fill="#fff"/>
 %[3]s<text x="%[4]d" y="%[5]d" font-size="12" fill="#59636e">Keyed records of 1 KiB, three replicas. Flotilla syncs
- every write, and Kafka does not. The baseline has no broker.</text>
+ every write, and Kafka by default does not. The baseline has no broker.</text>
 </svg>
 `, width, height, b.String(), chartMargin, height-chartMargin), 0o644)
 }
@@ -75,7 +76,7 @@ func (p chartPanel) draw(b *strings.Builder, left, top int, values map[string]fl
 <text y="12" font-weight="bold">%s</text>
 <text y="30" font-size="12" fill="#59636e">%s</text>
 `, left, top, p.title, p.detail)
-	const barLeft = 62
+	const barLeft = 110
 	largest, y := slices.Max(slices.Collect(maps.Values(values))), 40
 	for _, bar := range chartBars {
 		value, ok := values[bar.column]

@@ -48,6 +48,7 @@ type keyedResult struct {
 	Publish, EndToEnd, Commit       latencies
 
 	serverCPU, clientCPU float64 // seconds
+	unwritten            float64 // bytes by which the dirty page cache has grown
 }
 
 // latencies are in milliseconds.
@@ -58,12 +59,13 @@ type latencies struct {
 
 // keyedOutput collects a result from the lines that KeyedLoad prints.
 type keyedOutput struct {
-	cpu      func() (servers, client float64, err error)
-	began    func() // is called when the timed part begins; may be nil
-	ended    func() // is called when every record has arrived; may be nil
-	result   keyedResult
-	verified bool // every record has arrived
-	err      error
+	cpu       func() (servers, client float64, err error)
+	unwritten func() (bytes float64, err error) // may be nil
+	began     func()                            // is called when the timed part begins; may be nil
+	ended     func()                            // is called when every record has arrived; may be nil
+	result    keyedResult
+	verified  bool // every record has arrived
+	err       error
 }
 
 func (o *keyedOutput) read(line string) {
@@ -75,6 +77,7 @@ func (o *keyedOutput) read(line string) {
 		servers, client, err = o.cpu()
 		o.result.serverCPU = servers - o.result.serverCPU
 		o.result.clientCPU = client - o.result.clientCPU
+		err = errors.Join(err, o.readUnwritten())
 	case "RESULT":
 		err = json.Unmarshal([]byte(rest), &o.result)
 		o.verified = true
@@ -88,6 +91,15 @@ func (o *keyedOutput) read(line string) {
 		o.ended()
 	}
 	o.err = errors.Join(o.err, err)
+}
+
+func (o *keyedOutput) readUnwritten() error {
+	if o.unwritten == nil {
+		return nil
+	}
+	bytes, err := o.unwritten()
+	o.result.unwritten = bytes - o.result.unwritten
+	return err
 }
 
 func (o *keyedOutput) outcome() (keyedResult, error) {
@@ -108,7 +120,7 @@ func (r *run) runKeyed(ctx context.Context, topic string, rate, batchBytes int, 
 }
 
 func (r *run) newKeyedOutput() *keyedOutput {
-	return &keyedOutput{cpu: func() (float64, float64, error) {
+	return &keyedOutput{unwritten: unwrittenBytes, cpu: func() (float64, float64, error) {
 		servers, serversErr := usageOf(r.sys.pids())
 		client, clientErr := usageOf(r.cfg.tools.pids())
 		return servers.cpu, client.cpu, errors.Join(serversErr, clientErr)
@@ -189,6 +201,8 @@ func (r *run) reportFullSpeed(label string, k keyedResult) {
 	r.report.add(r.name, label, "records/s", more, k.records()/k.Seconds)
 	r.report.add(r.name, label+": CPU of servers", "µs/record", fewer, k.serverCPU*1e6/k.records())
 	r.report.add(r.name, label+": CPU of the client", "µs/record", fewer, k.clientCPU*1e6/k.records())
+	r.report.add(r.name, label+": left unwritten in the page cache", "% of the bytes", fewer,
+		100*max(k.unwritten, 0)/(k.Acknowledged*kib*servers))
 	r.reportBatches(label, k)
 }
 

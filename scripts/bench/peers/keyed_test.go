@@ -15,12 +15,13 @@ func TestKeyedOutputCountsCPUOfTimedPart(t *testing.T) {
 	out := keyedOutput{cpu: func() (float64, float64, error) {
 		readings++
 		return 100 + 3*readings, 50 + readings, nil
-	}}
+	}, unwritten: func() (float64, error) { return 4096 * readings, nil }}
 	for _, line := range []string{"a warning", "BEGIN", "FINISH", keyedResultLine, "another warning"} {
 		out.read(line)
 	}
 	want := keyedResult{Seconds: 2, Acknowledged: 900, Consumed: 800, Commits: 30, RecordsPerBatch: 1.5,
-		Publish: latencies{P50: 1, P99: 2}, EndToEnd: latencies{3, 4, 5, 6, []int{6, 4}}, serverCPU: 3, clientCPU: 1}
+		Publish: latencies{P50: 1, P99: 2}, EndToEnd: latencies{3, 4, 5, 6, []int{6, 4}}, serverCPU: 3, clientCPU: 1,
+		unwritten: 4096}
 	got, err := out.outcome()
 	if err != nil || !reflect.DeepEqual(got, want) || got.records() != 800 {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)

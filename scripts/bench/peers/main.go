@@ -39,6 +39,7 @@ type config struct {
 	settle        time.Duration
 	idleFor       time.Duration
 	quick         bool
+	synced        bool
 	stored        int           // bytes that are stored before all servers are killed
 	gapWatch      time.Duration // how long writes go on after a leader was killed
 	out           string
@@ -100,6 +101,7 @@ func main() {
 	flag.BoolVar(&c.quick, "quick", false, "short loads; unless rows or systems are selected, -parts "+quickParts)
 	flag.StringVar(&c.parts, "parts", "",
 		"these parts of the quick form, separated by commas: "+quickParts+","+otherParts)
+	flag.BoolVar(&c.synced, "synced", false, "in the quick form, also measure Kafka with "+syncSetting+"=1")
 	flag.DurationVar(&c.limit, "limit", quickLimit, "time limit of the quick form; by default, volumes and tail add 40m")
 	flag.IntVar(&c.stored, "stored", storedForRestart, "bytes stored for the rows that consume or restart")
 	flag.StringVar(&c.pgo, "pgo", "", "only write a CPU profile of a mixed workload to this file")

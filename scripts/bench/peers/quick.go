@@ -41,8 +41,11 @@ func (c *config) allParts() map[string]part {
 		all = []string{ourName, kafkaName, earlierName, floorName}
 		builds = []string{ourName, earlierName, floorName}
 	}
+	if c.synced {
+		all = slices.Insert(all, 2, syncedName)
+	}
 	return map[string]part{
-		"kafka":      {"Flotilla (synced) and Kafka (not synced)", all, c.besideKafka},
+		"kafka":      {"Flotilla (synced) and Kafka (by default not synced)", all, c.besideKafka},
 		"shapes":     {"Batches of fixed shapes", all, c.fixedShapes},
 		"tls":        {"With TLS for clients and replication", all, c.encrypted},
 		"distance":   {"With proxies between the servers", all, c.atDistance},
@@ -202,7 +205,7 @@ func (c *config) warmAndMeasure(ctx context.Context, results *report, certs *cer
 	}
 	return c.withAll(ctx, slices.Insert(all, 1, kafka), results, func(runs []*run) error {
 		warm := c.warmBoth(ctx, runs[0], runs[1], trials)
-		err := c.rounds(ctx, c.reps, trials, runs...)
+		err := c.rounds(ctx, c.reps, trials, c.withSynced(runs...)...)
 		results.notes += warm.evidence(results)
 		return err
 	})

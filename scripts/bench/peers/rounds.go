@@ -116,6 +116,9 @@ func (r *run) try(ctx context.Context, t trial, s step) error {
 	}
 	limited, cancel := context.WithTimeout(ctx, trialLimit+4*r.cfg.load+t.extra)
 	defer cancel()
+	if r.name == syncedName {
+		s = withSyncs(s)
+	}
 	err := errors.Join(r.observed(limited, s), r.deleteTopics(ctx))
 	if err != nil {
 		r.failures[t.name]++

@@ -56,7 +56,7 @@ func (c *config) tail(ctx context.Context, results *report) error {
 		if !c.omits(k) {
 			errs = append(errs, c.withVolumes("xfs", func() error {
 				return c.withBooted(ctx, k, results, func(r *run) error {
-					return errors.Join(r.warmOnVolumes(ctx, r.tailWarmPass), c.rounds(ctx, 1, trials, r))
+					return errors.Join(r.warmOnVolumes(ctx, r.tailWarmPass), c.rounds(ctx, 1, trials, c.withSynced(r)...))
 				})
 			}))
 		}

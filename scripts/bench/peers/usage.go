@@ -85,3 +85,16 @@ func machineUse(pids []int) (machineUsage, error) {
 func (m machineUsage) shareOfOthers(before machineUsage) float64 {
 	return max(0, 100*(m.others-before.others)/(m.all-before.all))
 }
+
+// unwrittenBytes is how much of the machine's page cache has yet to reach the disks.
+func unwrittenBytes() (bytes float64, _ error) {
+	info, err := os.ReadFile("/proc/meminfo")
+	for line := range strings.Lines(string(info)) {
+		var name string
+		var size float64 // in KiB
+		if _, err := fmt.Sscan(line, &name, &size); err == nil && (name == "Dirty:" || name == "Writeback:") {
+			bytes += size * kib
+		}
+	}
+	return bytes, err
+}

@@ -115,7 +115,7 @@ func (c volumeCluster) measure(ctx context.Context, r *run) error {
 		errs = append(errs, r.cfg.rounds(ctx, 1, c.cold, r))
 	}
 	if len(c.warm) > 0 {
-		errs = append(errs, r.warmOnVolumes(ctx, r.volumeWarmPass), r.cfg.rounds(ctx, 1, c.warm, r))
+		errs = append(errs, r.warmOnVolumes(ctx, r.volumeWarmPass), r.cfg.rounds(ctx, 1, c.warm, r.cfg.withSynced(r)...))
 	}
 	return errors.Join(errs...)
 }

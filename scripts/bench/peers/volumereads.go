@@ -32,7 +32,7 @@ func (v *volumeRow) coldTopic(ctx context.Context, shards, records int) (string,
 	if err != nil {
 		return "", err
 	}
-	if v.name != kafkaName {
+	if !v.isKafka() {
 		newer, err := filled(keyedShards, cachedRecords)
 		if err != nil {
 			return "", err
