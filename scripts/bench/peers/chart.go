@@ -17,7 +17,7 @@ const (
 	rateDetail    = "Records per second; more is better"
 	latencyDetail = "Milliseconds from end to end, p50; less is better"
 
-	panelWidth, panelHeight, barWidth, chartMargin = 440, 155, 250, 20
+	panelWidth, panelHeight, barWidth, chartMargin = 440, 155, 240, 20
 )
 
 var chartPanels = []chartPanel{
@@ -76,7 +76,7 @@ func (p chartPanel) draw(b *strings.Builder, left, top int, values map[string]fl
 <text y="12" font-weight="bold">%s</text>
 <text y="30" font-size="12" fill="#59636e">%s</text>
 `, left, top, p.title, p.detail)
-	const barLeft = 110
+	const barLeft = 120
 	largest, y := slices.Max(slices.Collect(maps.Values(values))), 40
 	for _, bar := range chartBars {
 		value, ok := values[bar.column]
