@@ -1,17 +1,27 @@
 package transport
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 )
 
-// flushMemory is the least time for which a long flush counts. It counts for twice that at most.
-const flushMemory = 15 * time.Second
+const (
+	// flushPeriods of flushPeriod each are the recent past.
+	flushPeriods, flushPeriod = 16, time.Second
+	// flushRepeats is in how many of them a wait must occur. The waits of one pause of the disk all end in one or two.
+	flushRepeats = 4
+)
 
-// flushTimes knows the longest time that a replica of this broker has lately waited for the disk.
+// flushTimes knows how long the replicas of this broker have lately waited for the disk, again and again.
 type flushTimes struct {
-	current, previous atomic.Int64  // the longest flush that has ended in a period of flushMemory
-	began             time.Duration // of the current period; only age uses it
+	current  atomic.Int64 // the longest flush that has ended in this period
+	repeated atomic.Int64 // see repeatedWait
+
+	// Only age uses these.
+	began   time.Duration // of this period
+	longest [flushPeriods]time.Duration
+	oldest  int // index in longest
 }
 
 func (f *flushTimes) note(took time.Duration) {
@@ -22,14 +32,16 @@ func (f *flushTimes) note(took time.Duration) {
 
 // age begins a new period when it is time. Calls must not overlap.
 func (f *flushTimes) age(now time.Duration) {
-	if now-f.began < flushMemory {
+	if now-f.began < flushPeriod {
 		return
 	}
 	f.began = now
-	f.previous.Store(f.current.Load())
-	f.current.Store(0)
+	f.longest[f.oldest] = time.Duration(f.current.Swap(0))
+	f.oldest = (f.oldest + 1) % flushPeriods
+	sorted := f.longest
+	slices.Sort(sorted[:])
+	f.repeated.Store(int64(sorted[flushPeriods-flushRepeats]))
 }
 
-func (f *flushTimes) longest() time.Duration {
-	return time.Duration(max(f.current.Load(), f.previous.Load()))
-}
+// repeatedWait is the longest wait that flushes have reached in flushRepeats of the recent periods.
+func (f *flushTimes) repeatedWait() time.Duration { return time.Duration(f.repeated.Load()) }

@@ -23,15 +23,15 @@ const (
 )
 
 // A leader may go on with claims for uncommittedMin without committing an entry that a follower has stored. A follower
-// whose own disk is saturated would do no better as the leader. It allows uncommittedFactor times its own longest
-// recent wait for the disk, up to uncommittedMax.
+// whose own disk is saturated would do no better as the leader. It allows uncommittedFactor times the wait that it has
+// repeatedly had for that disk, up to uncommittedMax.
 const (
 	uncommittedMin, uncommittedMax = 5 * time.Second, 30 * time.Second
 	uncommittedFactor              = 8
 )
 
 func (t *Transport) uncommittedLimit() time.Duration {
-	return min(max(uncommittedFactor*t.flushTimes.longest(), uncommittedMin), uncommittedMax)
+	return min(max(uncommittedFactor*t.flushTimes.repeatedWait(), uncommittedMin), uncommittedMax)
 }
 
 var errHung = errors.New("the broker's disk hangs")

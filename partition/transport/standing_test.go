@@ -36,12 +36,18 @@ func TestOnlyALeaderWithoutProgressIsStalled(t *testing.T) {
 }
 
 func TestAFollowerOnASaturatedDiskWaitsLongerForCommits(t *testing.T) {
-	for name, tc := range map[string]struct{ flush, ago, want time.Duration }{
-		"a fast disk":                {10 * time.Millisecond, 0, 5 * time.Second},
-		"a short pause":              {600 * time.Millisecond, 0, 5 * time.Second},
-		"a saturated disk":           {1500 * time.Millisecond, 0, 12 * time.Second},
-		"a disk that has recovered":  {3 * time.Second, 31 * time.Second, 5 * time.Second},
-		"a disk that is ever slower": {10 * time.Second, -1, 30 * time.Second},
+	const lasting = 8 // flushes before the leader's entry, which go on afterwards
+	for name, tc := range map[string]struct {
+		flushes          int
+		flush, ago, want time.Duration
+	}{
+		"a fast disk":               {lasting, 10 * time.Millisecond, 0, 5 * time.Second},
+		"a busy disk":               {lasting, 600 * time.Millisecond, 0, 5 * time.Second},
+		"one long pause":            {1, 10 * time.Second, 0, 5 * time.Second},
+		"three pauses":              {3, 3 * time.Second, 0, 5 * time.Second},
+		"a saturated disk":          {lasting, 1500 * time.Millisecond, 0, 12 * time.Second},
+		"a disk that has recovered": {5, 3 * time.Second, 8 * time.Second, 5 * time.Second},
+		"a very slow disk":          {lasting, 3900 * time.Millisecond, 0, 30 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -56,13 +62,15 @@ func TestAFollowerOnASaturatedDiskWaitsLongerForCommits(t *testing.T) {
 					t.Fatal(err)
 				}
 				g.SetClaimant(&claimant{term: 5, leader: "1", commit: 7})
-				_ = g.flush(8)
+				for range tc.flushes {
+					_ = g.flush(8)
+				}
 				time.Sleep(tc.ago)
-				if tc.ago < 0 {
-					var load sync.WaitGroup
-					defer load.Wait()
+				var load sync.WaitGroup
+				defer load.Wait()
+				if tc.flushes == lasting {
 					load.Go(func() {
-						for range 4 {
+						for range 2 * lasting {
 							_ = g.flush(8)
 						}
 					})
