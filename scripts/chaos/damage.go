@@ -110,7 +110,8 @@ func mended(ctx context.Context, dir string, was os.FileInfo, file string, conte
 	}
 }
 
-// flipInPlace changes one bit in the middle of what a file holds, and leaves all else alone.
+// flipInPlace changes one bit in the middle of what a file holds, and leaves all else alone. It passes over zeros,
+// because those that pad a frame carry nothing and are not checked.
 func flipInPlace(file string) error {
 	f, err := os.OpenFile(file, os.O_RDWR, 0)
 	if err != nil {
@@ -121,10 +122,12 @@ func flipInPlace(file string) error {
 	if err != nil {
 		return err
 	}
-	at := end / 2
-	b := make([]byte, 1)
-	if _, err := f.ReadAt(b, at); err != nil {
-		return err
+	at, b := end/2-1, []byte{0}
+	for b[0] == 0 {
+		at++
+		if _, err := f.ReadAt(b, at); err != nil {
+			return err
+		}
 	}
 	b[0] ^= 1 << (at % 8)
 	_, err = f.WriteAt(b, at)
