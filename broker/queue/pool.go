@@ -192,6 +192,12 @@ func (a *Account) Pressure() Pressure {
 	return own
 }
 
+// HasSpare reports whether a cache may use the Account: the pool is less than half full, and the tenant is under no
+// pressure.
+func (a *Account) HasSpare() bool {
+	return a == nil || a.pool.used.Load() < a.pool.limit/2 && a.Pressure() == WithinShare
+}
+
 func (p *MemoryPool) pressureOn(t *tenantMemory) Pressure {
 	tenant := t.used.Load()
 	return max(p.pressureOfPool(tenant), p.pressureOfTotal(tenant))

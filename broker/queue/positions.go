@@ -2,219 +2,109 @@ package queue
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"hash/crc32"
+	"errors"
 	"math"
-	"math/rand/v2"
-	"slices"
-	"sync"
+	"sync/atomic"
 
-	"github.com/flotilla-log/flotilla/partition"
+	"github.com/flotilla-log/flotilla/broker/internal/base/positions"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 // Delayed messages come due in another order than that of the log, so to read a batch for each would read every batch
-// many times. When the first message of a part of the log is due, the leader reads that part once, and notes where its
-// other delayed records are in the segment. It then reads each of them by itself.
-//
-// The invariants:
-//
-//  1. Positions are a cache. They are not replicated, and after any miss or failure the batch is read as usual.
-//  2. A record is used only if its checksum is that of the bytes in the verified batch, so compaction may move it.
-//  3. Only open messages are looked up. Those were visible when they were opened, so transactions do not matter.
-//  4. Positions take only memory that the MemoryPool can spare, and up to positionsMax in each partition.
-//
-// Records in compressed batches and in the object store have no positions.
+// many times. When the first message of a part of the log is due, the leader notes the positions of the other delayed
+// records there. Only open messages are looked up, which were visible when they were opened.
 
-const (
-	// positionsMax is in bytes.
-	positionsMax = 64 << 20
-	// These are heap bytes.
-	positionCharge, extentCharge = 24, 96
-)
+// positionsMax bounds the positions of a partition, in bytes.
+const positionsMax = 64 << 20
 
-// positioned is the part of a log that reads single records. Records need not implement it.
-type positioned interface {
-	ScanAround(offset record.Offset, visit func(batch []byte, position int64)) bool
-	ReadPosition(offset record.Offset, position int64, b []byte) bool
+// dueLater is the Note of an extent.
+type dueLater struct {
+	since int64        // when the message was due for which the extent was read, Unix ms
+	left  atomic.Int64 // the records that are due later, and have not been read
 }
 
-var _ positioned = (*partition.Replica)(nil)
+// delayedPositions has the positions of a partition's delayed records. Its lock is taken after a desk's, and before the
+// account's.
+type delayedPositions struct{ positions.Cache }
 
-// recordPosition is where a delayed record is in its segment.
-type recordPosition struct {
-	delta, at, size, sum uint32 // delta is the offset, from that of the extent
-	timestamp            int64
-}
-
-// extent has the positions of the delayed records between two offsets.
-type extent struct {
-	from, to record.Offset
-	list     []recordPosition // by offset; immutable
-	since    int64            // when the message was due for which the extent was read, Unix ms
-	left     int              // the records that are due later, and have not been read; positions.mu guards it
-}
-
-func (e *extent) bytes() int64 { return extentCharge + int64(cap(e.list))*positionCharge }
-
-// positions are the extents of a partition. The lock is taken after a desk's, and before the account's.
-type positions struct {
-	account *Account // may be nil
-
-	mu      sync.Mutex
-	extents []*extent // by offset; they do not overlap
-	bytes   int64
+func newDelayedPositions(a *Account) *delayedPositions {
+	return &delayedPositions{positions.Cache{Budget: a, BytesMax: positionsMax}}
 }
 
 // collectDelayed is finder.collect for one open message that has waited for its due time.
-func (ps *positions) collectDelayed(
+func (ps *delayedPositions) collectDelayed(
 	ctx context.Context, log Records, f *finder, settings *Settings, offset record.Offset,
 ) (found []record.Record, gone []record.Offset, err error) {
-	if direct, ok := log.(positioned); ok && offset >= log.Offsets().LogStart {
-		e := ps.extentOf(offset)
-		if e == nil && !f.has(offset) && ps.account.hasSpare() {
-			e = scanExtent(direct, f, settings, offset)
-			ps.add(e, log.Offsets().LogStart)
+	if direct, ok := log.(positions.Log); ok && offset >= log.Offsets().LogStart {
+		e := ps.At(offset)
+		if e == nil && !f.has(offset) && ps.Budget.HasSpare() {
+			e = scanDelayed(direct, f, settings, offset)
+			ps.Remove(0, log.Offsets().LogStart)
+			ps.Add(e)
 		}
-		if r, ok := ps.read(direct, e, settings, offset); ok {
-			return []record.Record{r}, nil, nil
+		if found := ps.read(direct, e, settings, offset); len(found) > 0 {
+			return found, nil, nil
 		}
 	}
 	return f.collect(ctx, log, []record.Offset{offset}, 1, 1)
 }
 
-// scanExtent reads the part of the log around an offset, and gives the finder the batch with that offset. It returns
+// scanDelayed reads the part of the log around an offset, and gives the finder the batch with that offset. It returns
 // nil if no other record there is due later.
-func scanExtent(log positioned, f *finder, settings *Settings, offset record.Offset) *extent {
-	e := &extent{from: -1, since: math.MaxInt64}
+func scanDelayed(log positions.Log, f *finder, settings *Settings, offset record.Offset) *positions.Extent {
+	note := &dueLater{since: math.MaxInt64}
 	var dues []int64
-	scanned := log.ScanAround(offset, func(batch []byte, at int64) {
-		h, _ := record.ParseHeader(batch) // the log has accepted it
-		if e.from < 0 {
-			e.from = h.BaseOffset
-		}
-		e.to = h.Next()
-		if h.BaseOffset <= offset && offset < h.Next() && !h.Attributes.IsControl() {
+	e := positions.Scan(log, offset, func(batch []byte, h record.Header) bool {
+		if h.BaseOffset <= offset && offset < h.Next() {
 			f.open(bytes.Clone(batch), h)
 		}
-		if h.Attributes.IsControl() || h.Attributes.Compression() != record.None {
-			return
+		return true
+	}, func(r *record.Record) bool {
+		due := settings.due(r)
+		if due <= 0 {
+			return false
 		}
-		_ = record.WalkEncoded(batch, func(r *record.Record, from, to int) { // the finder reports a bad record
-			due := settings.due(r)
-			if due <= 0 {
-				return
-			}
-			if r.Offset == offset {
-				e.since = due
-			}
-			dues = append(dues, due)
-			e.list = append(e.list, recordPosition{delta: uint32(r.Offset - e.from), at: uint32(at) + uint32(from),
-				size: uint32(to - from), sum: crc32.ChecksumIEEE(batch[from:to]), timestamp: r.Timestamp})
-		})
+		if r.Offset == offset {
+			note.since = due
+		}
+		dues = append(dues, due)
+		return true
 	})
 	for _, due := range dues {
-		if due > e.since {
-			e.left++
+		if due > note.since {
+			note.left.Add(1)
 		}
 	}
-	if !scanned || e.left == 0 || e.to-e.from > math.MaxUint32 {
+	if e == nil || note.left.Load() == 0 {
 		return nil
 	}
-	e.list = slices.Clone(e.list)
+	e.Note = note
 	return e
 }
 
-// read returns a record by its position in an extent, which may be nil.
-func (ps *positions) read(log positioned, e *extent, settings *Settings, offset record.Offset) (record.Record, bool) {
-	if e == nil {
-		return record.Record{}, false
+// read returns one record by its position in an extent, which may be nil, or none.
+func (ps *delayedPositions) read(
+	log positions.Log, e *positions.Extent, settings *Settings, offset record.Offset,
+) []record.Record {
+	batch, _, err := e.Read(log, offset, offset+1, 0)
+	if errors.Is(err, positions.ErrUnlisted) {
+		return nil
 	}
-	i, listed := slices.BinarySearchFunc(e.list, uint32(offset-e.from),
-		func(p recordPosition, delta uint32) int { return cmp.Compare(p.delta, delta) })
-	if !listed {
-		return record.Record{}, false
+	var found []record.Record
+	if err == nil {
+		found, err = record.Decode(batch, len(batch))
 	}
-	p := e.list[i]
-	b := make([]byte, p.size)
-	intact := log.ReadPosition(offset, int64(p.at), b) && crc32.ChecksumIEEE(b) == p.sum
-	r, err := record.DecodeOne(b, offset, p.timestamp)
-	intact = intact && err == nil
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	if intact && settings.due(&r) > e.since {
-		e.left--
+	if err != nil {
+		ps.Remove(e.From, e.To)
+		return nil
 	}
-	if !intact || e.left <= 0 {
-		ps.removeBetween(e.from, e.to)
+	note := e.Note.(*dueLater)
+	if settings.due(&found[0]) > note.since {
+		note.left.Add(-1)
 	}
-	return r, intact
-}
-
-// extentOf returns nil if no extent has an offset.
-func (ps *positions) extentOf(offset record.Offset) *extent {
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	if i := ps.search(offset); i < len(ps.extents) && ps.extents[i].from <= offset {
-		return ps.extents[i]
+	if note.left.Load() <= 0 {
+		ps.Remove(e.From, e.To)
 	}
-	return nil
-}
-
-// search returns the index of the first extent that ends after an offset. The caller holds ps.mu.
-func (ps *positions) search(offset record.Offset) int {
-	i, _ := slices.BinarySearchFunc(ps.extents, offset+1,
-		func(e *extent, end record.Offset) int { return cmp.Compare(e.to, end) })
-	return i
-}
-
-// add keeps an extent, which may be nil. It evicts random ones to make room, because an extent whose messages were
-// purged or have expired is never used up.
-func (ps *positions) add(e *extent, logStart record.Offset) {
-	if e == nil {
-		return
-	}
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	ps.removeBetween(0, logStart)
-	ps.removeBetween(e.from, e.to)
-	ps.extents = slices.Insert(ps.extents, ps.search(e.from), e)
-	ps.charge(e.bytes())
-	ps.evict()
-}
-
-// shed frees the memory that others have come to need.
-func (ps *positions) shed() {
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	ps.evict()
-}
-
-// evict needs ps.mu.
-func (ps *positions) evict() {
-	for len(ps.extents) > 0 && (ps.bytes > positionsMax || !ps.account.hasSpare()) {
-		e := ps.extents[rand.IntN(len(ps.extents))]
-		ps.removeBetween(e.from, e.to)
-	}
-}
-
-// removeBetween removes the extents that have any offset in a range. The caller holds ps.mu.
-func (ps *positions) removeBetween(from, to record.Offset) {
-	first := ps.search(from)
-	last := first
-	for ; last < len(ps.extents) && ps.extents[last].from < to; last++ {
-		ps.charge(-ps.extents[last].bytes())
-	}
-	ps.extents = slices.Delete(ps.extents, first, last)
-}
-
-func (ps *positions) charge(bytes int64) {
-	ps.bytes += bytes
-	ps.account.Add(bytes)
-}
-
-// hasSpare reports whether the pool is less than half full, and the tenant is under no pressure.
-func (a *Account) hasSpare() bool {
-	return a == nil || a.pool.used.Load() < a.pool.limit/2 && a.Pressure() == WithinShare
+	return found
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/pool/pooltest"
+	"github.com/flotilla-log/flotilla/broker/internal/base/positions"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/raftlog"
@@ -56,7 +57,8 @@ func (l *meteredLog) ScanAround(offset record.Offset, visit func([]byte, int64))
 
 func (l *meteredLog) ReadPosition(offset record.Offset, position int64, b []byte) bool {
 	l.read.Add(int64(len(b)))
-	return copy(b, l.batchOf(offset)[position-l.shift.Load():]) == len(b)
+	position -= l.shift.Load()
+	return position >= 0 && copy(b, l.batchOf(offset)[position:]) == len(b)
 }
 
 func delayedValue(offset record.Offset) string { return fmt.Sprint(offset, strings.Repeat(".", 200)) }
@@ -146,7 +148,7 @@ func TestRandomDelaysReadAtMostThreeTimesTheirBytes(t *testing.T) {
 			if read := log.read.Load(); seen.Load() != int64(p.end) || read > most {
 				t.Errorf("%s: %d of %d messages, and %d bytes were read for %d", name, seen.Load(), p.end, read, stored)
 			}
-			if left := p.machine.leader.Load().positions.bytes; left != 0 {
+			if left := p.machine.leader.Load().positions.Bytes(); left != 0 {
 				t.Errorf("%s: positions keep %d bytes", name, left)
 			}
 		})
@@ -156,19 +158,19 @@ func TestRandomDelaysReadAtMostThreeTimesTheirBytes(t *testing.T) {
 func TestPositionsTakeOnlySpareMemory(t *testing.T) {
 	const limit = 1 << 20
 	memory := NewMemoryPool(limit, hclog.NewNullLogger())
-	ps, other := &positions{account: memory.Open("jobs")}, memory.Open("other")
+	ps, other := newDelayedPositions(memory.Open("jobs")), memory.Open("other")
 	pooltest.CheckCharge(t, func() (keep any, charged int64) {
 		for o := range record.Offset(10_000) {
-			ps.add(&extent{from: 2 * o, to: 2*o + 2, list: make([]recordPosition, 2), left: 1}, 0)
+			ps.Add(&positions.Extent{From: 2 * o, To: 2*o + 2, Note: new(dueLater)})
 		}
-		return ps, ps.bytes
+		return ps, ps.Bytes()
 	})
-	if used, _ := memory.Usage(); used != ps.bytes || used < limit/4 || used > limit/2 {
-		t.Errorf("%d bytes are charged for %d", used, ps.bytes)
+	if used, _ := memory.Usage(); used != ps.Bytes() || used < limit/4 || used > limit/2 {
+		t.Errorf("%d bytes are charged for %d", used, ps.Bytes())
 	}
 	other.Add(limit / 2)
-	ps.shed()
-	if ps.bytes != 0 || len(ps.extents) != 0 {
-		t.Errorf("%d bytes remain in a pool that is half full", ps.bytes)
+	ps.Shed()
+	if ps.Bytes() != 0 {
+		t.Errorf("%d bytes remain in a pool that is half full", ps.Bytes())
 	}
 }

@@ -54,7 +54,7 @@ type term struct {
 	done      []uint64                 // the last calls that have succeeded, the oldest first. mu guards it
 	replacing chan struct{}            // a lock, before all others: whoever has it may replace or remove groups
 	matcher   matcher
-	positions positions
+	positions *delayedPositions
 
 	own   *groupTerm
 	named sync.Map // *groupTerm by group; mu guards changes
@@ -81,7 +81,7 @@ func (s *Service) begin(st *service.Term) (_ *term, end func()) {
 	t.own = newGroupTerm(t, "")
 	t.matcher.t = t
 	t.account = s.cfg.Account.another()
-	t.positions.account = t.account
+	t.positions = newDelayedPositions(t.account)
 	s.cfg.Machine.leader.Store(t)
 	t.trackTTL(false)
 	if len(t.pinnedMessages("", (*message).discarded, 1)) > 0 {

@@ -42,3 +42,13 @@ func DecodeOne(b []byte, offset Offset, timestamp int64) (r Record, err error) {
 	r.Offset, r.Timestamp = offset, timestamp
 	return r, p.finish()
 }
+
+// SealExcerpt makes a batch of b, which has the header of an uncompressed batch, followed by count consecutive ranges
+// that WalkEncoded has named. next is the offset after the last of these records. Like a batch that compaction has
+// thinned, the result keeps the base offset, and all else that its records refer to.
+func SealExcerpt(b []byte, count int, next Offset) {
+	h := readHeader(b)
+	h.Length, h.Count, h.LastOffsetDelta = int32(len(b)-lengthOverhead), int32(count), int32(next-1-h.BaseOffset)
+	putHeader(b, h)
+	seal(b)
+}
