@@ -184,6 +184,9 @@ type FetchPartition struct {
 	MaxBytes int
 	// LeaderOnly declines followers in spite of FetchRequest.Rack.
 	LeaderOnly bool
+	// MaxRecords, unless it is 0, says that the caller will use no more records, and decodes the batches itself. The
+	// result may then have parts of batches in place of whole ones. It may still have more records.
+	MaxRecords int
 }
 
 // FetchResult is what one partition gave.

@@ -67,6 +67,7 @@ type Log struct {
 	appends   calls.Batcher[api.AppendRequest, api.AppendResult]
 	producers producerIDs
 	late      lateReads
+	excerpts  excerpts
 	lessor    lessor
 	reading   *semaphore.Weighted // of Config.ReadBytes
 	// readingRemote is as large, so that reads that wait for the object store take no room from the others.
@@ -93,6 +94,7 @@ func New(r *route.Router, cfg Config) *Log {
 		producers: producerIDs{turn: make(chan struct{}, 1)},
 		lessor:    lessor{route: r, lessees: map[api.BrokerID]*lessee{}},
 		late:      lateReads{ahead: readAhead{limit: cfg.ReadAheadBytes}},
+		excerpts:  excerpts{aheadBytes: cfg.ReadAheadBytes},
 		reading:   semaphore.NewWeighted(cfg.ReadBytes), readingRemote: semaphore.NewWeighted(cfg.ReadBytes),
 	}
 }

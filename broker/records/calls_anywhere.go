@@ -46,6 +46,7 @@ func gatherFields(f *calls.Fields, r *gatherRequest) {
 		calls.Uint(f, &p.ID)
 		calls.Int(f, &p.Offset)
 		calls.Int(f, &p.MaxBytes)
+		calls.Int(f, &p.MaxRecords)
 	})
 	calls.Int(f, &r.MaxBytes)
 	calls.Int(f, &r.Isolation)

@@ -314,6 +314,9 @@ func (f *fetch) look(room *room) (reads []*partitionRead, tookLate bool) {
 		}
 		p, r, out := &f.req.Partitions[i], f.parts[i].replica, &f.results[i]
 		req := partition.ReadRequest{Offset: p.Offset, MaxBytes: p.MaxBytes, Isolation: f.req.Isolation}
+		if done := f.readExcerpt(i, room); done {
+			continue
+		}
 		// Partitions get room in the order of the request, so none may overtake a read that has yet to be made.
 		if len(reads) == 0 {
 			if done := f.readCached(i, req, room); done {

@@ -61,8 +61,9 @@ func (p *page) fetchBytes() int {
 func (p *page) fetch(ctx context.Context, b api.Broker, tp api.TopicPartition, wait time.Duration) error {
 	for limit := p.fetchBytes(); ; {
 		results, err := anywhere.Fetch(p.req.Paid.Context(ctx), b, api.FetchRequest{
-			Partitions: []api.FetchPartition{{TopicPartition: tp, Offset: p.Next, MaxBytes: limit}},
-			MaxBytes:   limit, MaxWait: wait, Isolation: record.ReadCommitted,
+			Partitions: []api.FetchPartition{
+				{TopicPartition: tp, Offset: p.Next, MaxBytes: limit, MaxRecords: p.req.MaxRecords - len(p.Records)}},
+			MaxBytes: limit, MaxWait: wait, Isolation: record.ReadCommitted,
 		})
 		if err != nil {
 			return err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"math/rand/v2"
 	"net/http"
 	"slices"
@@ -237,7 +238,8 @@ func (r *reader) fetch(ctx context.Context, wait time.Duration) ([]api.FetchResu
 	for _, i := range rand.Perm(len(r.cursor.positions)) { // so that a backlog in one partition starves no other
 		p := r.cursor.positions[i]
 		req.Partitions = append(req.Partitions, api.FetchPartition{ID: t.Partitions[p.partition].ID, Offset: p.offset,
-			TopicPartition: api.TopicPartition{Topic: t.Name, Partition: p.partition}, MaxBytes: readBytes})
+			TopicPartition: api.TopicPartition{Topic: t.Name, Partition: p.partition}, MaxBytes: readBytes,
+			MaxRecords: int(min(r.left, math.MaxInt32))})
 	}
 	results, err := anywhere.Fetch(ctx, r.broker, req)
 	if err != nil {

@@ -52,3 +52,20 @@ func TestPageSizes(t *testing.T) {
 		})
 	}
 }
+
+// The leader returns parts of batches for a small limit, also to other brokers.
+func TestSmallLimitWithinLargeBatches(t *testing.T) {
+	t.Parallel()
+	cluster := brokertest.Start(t, brokertest.Options{Brokers: 3, Tune: withKinesis})
+	newCaller(t, nil, "http://"+cluster.Broker(1).Addr("kinesis")).create("pages", 1)
+	for range 3 {
+		cluster.Produce("pages", 0, slices.Repeat([]string{strings.Repeat("x", 1000)}, 110)...)
+	}
+	for _, id := range cluster.Running() {
+		c := newCaller(t, nil, "http://"+cluster.Broker(id).Addr("kinesis"))
+		want := append(slices.Repeat([]int{25}, 13), 5)
+		if got := c.pages(`"StreamName":"pages"`, `,"Limit":25`); !slices.Equal(got, want) {
+			t.Errorf("broker %d returns pages of %v records", id, got)
+		}
+	}
+}

@@ -1,0 +1,94 @@
+package records
+
+import (
+	"reflect"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/flotilla-log/flotilla/partition"
+	"github.com/flotilla-log/flotilla/partition/partitiontest"
+	"github.com/flotilla-log/flotilla/proto/record"
+	"github.com/flotilla-log/flotilla/proto/record/recordtest"
+)
+
+func replicaWith(t *testing.T, batches int, batch func(i int) []byte) (*partition.Replica, []record.Record) {
+	c := partitiontest.New(t, partitiontest.Options{Brokers: 1})
+	leader := c.Leader(1)
+	for i := range batches {
+		if _, err := leader.Replica(1).Append(t.Context(), partition.AppendRequest{Batch: batch(i)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	leader.Stop() // writes all that is buffered
+	leader.Restart()
+	return c.Leader(1).Replica(1), c.Records(leader, 1)
+}
+
+func TestSmallLimitsReadEachByteAtMostThreeTimes(t *testing.T) {
+	for name, c := range map[string]struct{ batches, records, size int }{
+		"large batches": {4, 500, 300}, "single records": {300, 1, 300}, "large records": {60, 1, 40_000},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, want := replicaWith(t, c.batches, func(int) []byte { return recordtest.Batch(c.records, c.size) })
+			var x excerpts
+			cache := x.open(r)
+			defer cache.expiry.Stop()
+			_, before := r.Traffic()
+			var got []record.Record
+			for len(got) < len(want) {
+				from := record.Offset(len(got))
+				res := readRange(r, &cache.Cache, from, min(from+25, record.Offset(len(want))), 500_000)
+				for _, batch := range res.Batches {
+					got = append(got, recordtest.Records(batch)...)
+				}
+				if res.Next <= from || res.Next > from+25 || int(res.Next) != len(got) || res.Bytes > 500_000 {
+					t.Fatalf("from offset %d, the read has %d bytes up to offset %d", from, res.Bytes, res.Next)
+				}
+			}
+			_, after := r.Traffic()
+			if bodies := int64(len(want) * c.size); after-before > 3*bodies || !reflect.DeepEqual(got, want) {
+				t.Errorf("wrong records, or %d bytes were read for %d", after-before, bodies)
+			}
+			if used := x.used.Load(); used != 0 {
+				t.Errorf("positions keep %d bytes", used)
+			}
+		})
+	}
+}
+
+// fixedBatches is one interval of a log's index, which can only be scanned.
+type fixedBatches [][]byte
+
+func (l fixedBatches) ScanAround(_ record.Offset, visit func([]byte, int64)) bool {
+	for _, batch := range l {
+		visit(batch, 0)
+	}
+	return true
+}
+
+func (fixedBatches) ReadPosition(record.Offset, int64, []byte) bool { return false }
+
+// An excerpt has no list of aborted transactions.
+func TestExcerptsEndBeforeTransactionsAndExpire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := fixedBatches{recordtest.Batch(2, 10, recordtest.At(0, 1)),
+			recordtest.Batch(2, 10, recordtest.At(2, 1), recordtest.Producer(1, 0, 0), recordtest.Transactional()),
+			recordtest.Batch(2, 10, recordtest.At(4, 1))}
+		var x excerpts
+		cache := x.open(nil)
+		for from, next := range map[record.Offset]record.Offset{0: 2, 2: 2, 3: 3} {
+			cache.Remove(0, 6)
+			if res := readRange(log, &cache.Cache, from, 6, 1000); res.Next != next {
+				t.Errorf("the read from offset %d ends at %d, want %d", from, res.Next, next)
+			}
+		}
+		kept := x.used.Load()
+		x.close(cache)
+		time.Sleep(excerptsFor)
+		synctest.Wait()
+		if kept == 0 || x.used.Load() != 0 || len(x.of) != 0 {
+			t.Errorf("of %d bytes, %d have not expired", kept, x.used.Load())
+		}
+	})
+}
