@@ -40,6 +40,28 @@ func TestSetMatchesABitmap(t *testing.T) {
 	}
 }
 
+func TestAddAllEqualsAddingEachRange(t *testing.T) {
+	for seed := range uint64(200) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		draw := func() (s Set) {
+			for range rng.IntN(100) {
+				from := record.Offset(rng.IntN(1000))
+				s.Add(Range{from, from + record.Offset(rng.IntN(12))})
+			}
+			return s
+		}
+		got, other := draw(), draw()
+		want := slices.Clone(got)
+		for _, r := range other {
+			want.Add(r)
+		}
+		got.AddAll(other)
+		if !slices.Equal(got, want) {
+			t.Fatalf("seed %d: got %v, want %v", seed, got, want)
+		}
+	}
+}
+
 var example = Encode(Event{Put, "a", Cursor{Acked: Before(3)}}, Event{Kind: Put, Name: "b"},
 	Event{Acknowledge, "a", Cursor{Acked: Set{{3, 4}, {7, 9}}}}, Event{SetProperties, "a", Cursor{Data: []byte("{}")}},
 	Event{Kind: Delete, Name: "b"}, Event{Acknowledge, "b", Cursor{Acked: Before(1)}},

@@ -87,9 +87,7 @@ func (s *state) step(e Event) {
 		s.cursors[e.Name] = e.Cursor
 	case !exists:
 	case e.Kind == Acknowledge:
-		for _, r := range e.Acked {
-			c.Acked.Add(r)
-		}
+		c.Acked.AddAll(e.Acked)
 		s.cursors[e.Name] = c
 	case e.Kind == SetProperties:
 		s.cursors[e.Name] = Cursor{c.Acked, e.Data, c.Pages}

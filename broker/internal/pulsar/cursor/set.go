@@ -40,13 +40,38 @@ func (s *Set) Add(r Range) {
 	switch {
 	case j == i+1:
 		set[i] = r
-	case i == 0 && j > 0: // the usual merge needs no copy
+	case j > i && i < len(set)-j: // gaps usually close from the front, where few ranges have to move
 		set[j-1] = r
-		*s = set[j-1:]
+		copy(set[j-1-i:], set[:i])
+		*s = set[j-1-i:]
 	default:
 		*s = slices.Replace(set, i, j, r)
 	}
 	shrink(s, len(set))
+}
+
+// AddAll adds the offsets of another set. For many ranges, it moves those behind them once instead of once for each.
+func (s *Set) AddAll(other Set) {
+	const few = 16
+	if len(other) <= few {
+		for _, r := range other {
+			s.Add(r)
+		}
+		return
+	}
+	span := Range{other[0].From, other[len(other)-1].To}
+	own := s.Within(span)
+	var merged Set
+	for _, r := range other {
+		for ; len(own) > 0 && own[0].From < r.From; own = own[1:] {
+			merged.Add(own[0])
+		}
+		merged.Add(r)
+	}
+	for _, r := range own {
+		merged.Add(r)
+	}
+	s.Replace(span, merged)
 }
 
 // shrink frees the room of removed ranges or pages, each time that their number falls below a power of two.

@@ -117,6 +117,7 @@ func (s *subscription) unacknowledged(e *pulsar.Entry) (messages int64, ackSet [
 
 func (c *consumer) Ack(acks []pulsar.Ack, cumulative bool, done func(error)) {
 	err := c.ack(acks, cumulative)
+	c.sub.reportRefusal(err, done != nil)
 	if done == nil {
 		return
 	}
@@ -190,7 +191,11 @@ func (c *consumer) Flush(ctx context.Context) error {
 	if !c.sub.durable {
 		return nil
 	}
-	return c.sub.leader.awaitFlush(ctx)
+	err := c.sub.leader.awaitFlush(ctx)
+	if ctx.Err() == nil {
+		c.sub.reportRefusal(err, false) // the response to CloseConsumer has no error
+	}
+	return err
 }
 
 // awaitFlush returns when the acknowledgements so far are stored.

@@ -18,8 +18,9 @@ const idleAfter = time.Second
 // plan is what the dispatcher needs for its next round.
 type plan struct {
 	stop               bool
-	replay, head, page record.Offset // where to read each window; -1: nowhere
-	wait               time.Duration // until a round is due without any news; 0: never
+	replay, head, page record.Offset  // where to read each window; -1: nowhere
+	scattered          []cursor.Range // if not empty, all that the replay window needs
+	wait               time.Duration  // until a round is due without any news; 0: never
 }
 
 // windows has what was read for queued entries, for new ones, and for the pager.
@@ -45,24 +46,28 @@ func (s *subscription) dispatch() {
 	defer timer.Stop()
 	var replay, head, page *window
 	defer func() { l.service.drop(replay, head, page) }()
+	entries := newEntryReader(s)
+	defer entries.close()
 	for !l.term.Over() {
 		p := s.round(windows{replay, head, page}, l.moment())
 		if p.stop {
 			return
 		}
+		hasPositions := entries.prune()
 		var replayErr, headErr, pageErr error
 		if p.replay >= 0 {
 			l.service.drop(replay)
-			replay, replayErr = l.readHeld(ctx, p.replay, replayBytes)
+			replay, replayErr = l.readHeld(ctx, p.replay, replayBytes,
+				func(maxBytes int) *window { return entries.read(p.scattered, maxBytes) })
 		}
 		l.service.drop(page)
 		page = nil
 		if p.page >= 0 {
-			page, pageErr = l.readHeld(ctx, p.page, readBytes)
+			page, pageErr = l.readHeld(ctx, p.page, readBytes, nil)
 		}
 		if p.head >= 0 {
 			l.service.drop(head)
-			head, headErr = l.readHeld(ctx, p.head, readBytes)
+			head, headErr = l.readHeld(ctx, p.head, readBytes, nil)
 		}
 		if err := cmp.Or(replayErr, headErr, pageErr); err != nil {
 			s.locked(s.endReservations)
@@ -79,7 +84,7 @@ func (s *subscription) dispatch() {
 			l.service.drop(replay, head)
 			replay, head = nil, nil
 		}
-		if p.wait > 0 || replay != nil || head != nil && len(head.entries) > 0 {
+		if p.wait > 0 || hasPositions || replay != nil || head != nil && len(head.entries) > 0 {
 			timer.Reset(cmp.Or(p.wait, idleAfter))
 		}
 		if s.await(p.head, timer) && cmp.Or(p.wait, idleAfter) == idleAfter {
@@ -121,6 +126,9 @@ func (s *subscription) round(w windows, at moment) plan {
 	pause := s.pauseLeft(at.nowMs)
 	if s.shared() {
 		p.replay = s.drainAll(w.replay, w.head, pause > 0)
+	}
+	if p.replay >= 0 {
+		p.scattered = s.scattered()
 	}
 	next := s.next
 	p.page = s.page(w.page, at)

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/cursor"
@@ -51,6 +53,8 @@ type leader struct {
 
 	policy policyState
 
+	failedAcks rate.Sometimes // limits the warnings of reportRefusal
+
 	participation participation
 	sequences     sequences
 	doubts        doubts
@@ -66,7 +70,8 @@ func newLeader(
 ) *leader {
 	l := &leader{service: s, term: t, tp: tp, ledger: ledger, log: log, machine: c.Machine, account: c.account,
 		elected: c.elected, subscriptions: map[key]*subscription{}, changed: make(chan struct{}, 1),
-		awaited: make(chan struct{}, 1), control: make(chan struct{}, 1)}
+		awaited: make(chan struct{}, 1), control: make(chan struct{}, 1),
+		failedAcks: rate.Sometimes{Interval: time.Minute}}
 	l.policy.lock, l.policy.loadedAt = make(chan struct{}, 1), log.Offsets().Stable
 	l.doubts.charge, l.doubts.arose = l.chargeDoubts, make(chan struct{}, 1)
 	for name, c := range l.machine.Cursors() {

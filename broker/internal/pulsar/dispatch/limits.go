@@ -21,8 +21,9 @@ const (
 	subscriptionsMax   = 2000   // durable ones of a partition, and non-durable ones of each user
 	readersMax         = 8000   // non-durable subscriptions of a partition
 
-	rangesMax          = 250_000 // acknowledged ranges of a subscription
-	partitionRangesMax = 1_000_000
+	// rangesMax limits the acknowledged ranges of a subscription. They are one sorted list, which a mirror copies whole.
+	rangesMax          = 1_000_000
+	partitionRangesMax = 4_000_000
 
 	// A subscription tracks up to openMax entries, and openMin if the broker's budget is used up.
 	openMin, openMax = 1000, 200_000

@@ -62,8 +62,10 @@ func (s *Service) drop(windows ...*window) {
 	}
 }
 
-// readHeld is read for a dispatcher, which must drop the window.
-func (l *leader) readHeld(ctx context.Context, from record.Offset, maxBytes int) (*window, error) {
+// readHeld is read for a dispatcher, which must drop the window. It first tries sparse, unless that is nil.
+func (l *leader) readHeld(
+	ctx context.Context, from record.Offset, maxBytes int, sparse func(maxBytes int) *window,
+) (w *window, err error) {
 	s := l.service
 	if s.reads != nil && from < l.log.Offsets().Stable {
 		select {
@@ -78,7 +80,12 @@ func (l *leader) readHeld(ctx context.Context, from record.Offset, maxBytes int)
 	if s.tight() {
 		maxBytes = tightReadBytes
 	}
-	w, err := l.read(ctx, from, maxBytes)
+	if sparse != nil {
+		w = sparse(maxBytes)
+	}
+	if !w.covers(from) {
+		w, err = l.read(ctx, from, maxBytes)
+	}
 	s.hold(w)
 	return w, err
 }

@@ -25,12 +25,19 @@ const (
 type window struct {
 	from, to record.Offset
 	entries  []pulsar.Entry
+	sparse   bool // it covers only its entries: see scattered.go
 	logStart record.Offset
 	memory   int64
 	users    atomic.Int32 // see Service.hold
 }
 
-func (w *window) covers(o record.Offset) bool { return w != nil && w.from <= o && o < w.to }
+func (w *window) covers(o record.Offset) bool {
+	if w != nil && w.sparse {
+		rest := w.after(o)
+		return len(rest) > 0 && rest[0].ID == o
+	}
+	return w != nil && w.from <= o && o < w.to
+}
 
 // after returns the entries that end after o.
 func (w *window) after(o record.Offset) []pulsar.Entry {

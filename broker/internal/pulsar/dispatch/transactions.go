@@ -247,6 +247,7 @@ func (c *consumer) prepare(granted *ticket, t cursor.Transaction, acks []entryAc
 		return err
 	}
 	if err := s.admitPending(p); err != nil {
+		s.reportRefusal(err, true)
 		return err
 	}
 	c.countPending(t, p.Acked)
