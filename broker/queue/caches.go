@@ -12,7 +12,7 @@ const (
 	laterCharge  = 16
 	repeatCharge = 40
 	firstCharge  = 64
-	labelCharge  = 64
+	labelCharge  = 96
 	listedCharge = 56
 )
 
@@ -60,14 +60,14 @@ func (d *desk) chargeCaches() {
 	if d.t.account == nil {
 		return
 	}
-	d.t.positions.shed()
+	d.t.positions.Shed()
 	var next record.Offset
 	var paged bool
 	d.t.s.cfg.Machine.viewFree(d.name, func(g *group, _ int64) { next, paged = g.next, len(g.pages) > 0 })
 	if !paged {
 		d.index, d.pages = pageIndex{}, nil
 	}
-	bytes := d.index.labels*labelCharge + (len(d.index.pages)+len(d.pages))*pageCharge
+	bytes := d.index.labels*labelCharge + d.index.details + (len(d.index.pages)+len(d.pages))*pageCharge
 	for _, read := range d.pages {
 		bytes += cap(read.next) * listedCharge
 	}

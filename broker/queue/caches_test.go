@@ -146,7 +146,7 @@ func TestWorstPageCaches(t *testing.T) {
 			for i := range 1000 {
 				var labels set[any]
 				for j := range 17 {
-					labels.add([6]int{i, j}) // as large as that of a JMS selector
+					labels.add([10]int{i, j}) // as large as that of a JMS selector
 				}
 				d.index.refused(place{event: i}, &customer{}, labels, WithinShare)
 			}

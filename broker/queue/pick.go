@@ -27,6 +27,13 @@ type Picker interface {
 	Wants(label any) bool
 }
 
+// Merger may be implemented by a Picker whose labels have details that differ from message to message.
+type Merger interface {
+	// Merge returns fewer labels that stand for the same messages: a Picker that wants one of labels wants one of
+	// merged. They refer to so many bytes of details. If that would exceed bytesMax, Merge leaves the details out.
+	Merge(labels []any, bytesMax int) (merged []any, bytes int)
+}
+
 // Select is Take for the messages of a Subscription that a Picker accepts. With wait, it blocks for the first
 // one. It finishes a Take that has begun, so it may return messages after ctx has ended.
 func (s *Service) Select(ctx context.Context, req TakeRequest, p Picker, wait bool) (got []Message, err error) {

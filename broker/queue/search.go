@@ -18,16 +18,20 @@ import (
 // pageLabelsMax bounds the labels that a desk keeps for its pages. Each receive reads the pages beyond it again.
 const pageLabelsMax = 250_000
 
+// pageDetailsMax bounds the details of those labels, in bytes (see Merger). Under pressure, labels get none.
+const pageDetailsMax = 40 << 20
+
 // pageLabels is what the leader knows about the messages on a page.
 type pageLabels struct {
 	distinct  []any  // nil: unknown
+	details   int    // bytes
 	refusedBy uint64 // the last TakeRequest.search that has refused all messages
 }
 
 // pageIndex is not replicated. A new leader reads the pages again.
 type pageIndex struct {
-	pages  map[place]pageLabels
-	labels int
+	pages           map[place]pageLabels
+	labels, details int
 }
 
 // retain forgets all pages but these.
@@ -36,6 +40,7 @@ func (x *pageIndex) retain(pages []page) {
 	for at, known := range x.pages {
 		if _, exists := g.page(at); !exists {
 			x.labels -= len(known.distinct)
+			x.details -= known.details
 			delete(x.pages, at)
 		}
 	}
@@ -47,10 +52,20 @@ func (x *pageIndex) refused(at place, c *customer, labels set[any], pressure Pre
 		x.pages = map[place]pageLabels{}
 	}
 	x.labels -= len(x.pages[at].distinct)
+	x.details -= x.pages[at].details
+	distinct, details := slices.Collect(maps.Keys(labels)), 0
+	if merger, ok := c.picker.(Merger); ok {
+		room := pageDetailsMax - x.details
+		if pressure > WithinShare {
+			room = 0
+		}
+		distinct, details = merger.Merge(distinct, room)
+	}
 	known := pageLabels{refusedBy: c.search}
-	if x.labels+len(labels) <= min(pageLabelsMax, allowances[pressure].cached) {
-		known.distinct = slices.Collect(maps.Keys(labels))
-		x.labels += len(labels)
+	if x.labels+len(distinct) <= min(pageLabelsMax, allowances[pressure].cached) {
+		known.distinct, known.details = slices.Clip(distinct), details
+		x.labels += len(distinct)
+		x.details += details
 	}
 	x.pages[at] = known
 }

@@ -155,4 +155,6 @@ type Picker interface {
 	Pick(offset int64, m *Message) (accepted bool, label any)
 	// Wants returns false if Pick would refuse the message with this label, which may be nil or from another Picker.
 	Wants(label any) bool
+	// Merge is queue.Merger's.
+	Merge(labels []any, bytesMax int) (merged []any, bytes int)
 }

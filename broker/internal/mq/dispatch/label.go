@@ -1,6 +1,13 @@
 package dispatch
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"slices"
+	"sort"
+
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/internal/mq/selector"
+)
 
 // matchedMax bounds the filters in a label, so that a skipped message's memory does not grow with a queue's selectors.
 const matchedMax = 16
@@ -9,6 +16,8 @@ const matchedMax = 16
 type label struct {
 	newest  uint64 // the filters up to this ID were evaluated
 	matched filterIDs
+	// digests has the values of the identifiers up to the ID newest (see filters.go). If it is empty, they are unknown.
+	digests digests
 	group   groupID // left out if no consumer selects the message
 	// sharedBy is the number of filters that shared messageSteps if one of them ran out of steps, and otherwise 0.
 	sharedBy int
@@ -43,6 +52,107 @@ func (f filterIDs) contains(wanted uint64) bool {
 }
 
 func (f filterIDs) count() int { return len(f) / 8 }
+
+// digests is a comparable, sorted list, with 4 bytes for each digest.
+type digests string
+
+func newDigests(list []uint32) digests {
+	slices.Sort(list)
+	list = slices.Compact(list)
+	b := make([]byte, 0, 4*len(list))
+	for _, digest := range list {
+		b = binary.BigEndian.AppendUint32(b, digest)
+	}
+	return digests(b)
+}
+
+func (d digests) count() int { return len(d) / 4 }
+
+func (d digests) at(i int) uint32 { return binary.BigEndian.Uint32([]byte(d[4*i : 4*i+4])) }
+
+func (d digests) contains(digest uint32) bool {
+	i := sort.Search(d.count(), func(i int) bool { return d.at(i) >= digest })
+	return i < d.count() && d.at(i) == digest
+}
+
+// hasNewer reports whether ids has an ID above newest for one of the digests.
+func (d digests) hasNewer(ids map[uint32]uint64, newest uint64) bool {
+	if len(ids) < d.count() {
+		for digest, id := range ids {
+			if id > newest && d.contains(digest) {
+				return true
+			}
+		}
+		return false
+	}
+	for i := range d.count() {
+		if ids[d.at(i)] > newest {
+			return true
+		}
+	}
+	return false
+}
+
+// anticipate adds what later consumers may ask to the label of a message that Pick has refused.
+func (p *plan) anticipate(l *label, m *mq.Message) {
+	lookup := m.Identifier
+	for _, f := range p.history.former {
+		matches, steps := f.selector.MatchesWithin(lookup, formerSteps)
+		p.stepsLeft -= steps
+		l.newest = max(l.newest, f.id)
+		if matches || steps > formerSteps {
+			l.matched += filterIDs(binary.BigEndian.AppendUint64(nil, f.id))
+		}
+	}
+	list, known := make([]uint32, 0, comparedMax), true
+	for _, c := range p.history.compared {
+		digest, ok := selector.DigestOf(c.identifier, lookup)
+		list, known = append(list, digest), known && ok
+		l.newest = max(l.newest, c.id)
+	}
+	if known {
+		l.digests = newDigests(list)
+	}
+}
+
+// Merge joins the labels that differ only in their digests.
+func (*plan) Merge(labels []any, bytesMax int) (merged []any, bytes int) {
+	type kind struct {
+		label
+		known bool
+	}
+	lists := map[kind][]uint32{}
+	for _, stored := range labels {
+		l, ok := stored.(label)
+		if !ok {
+			merged = append(merged, stored)
+			continue
+		}
+		k := kind{l, l.digests != ""}
+		k.digests = ""
+		list := lists[k]
+		for i := range l.digests.count() {
+			list = append(list, l.digests.at(i))
+		}
+		lists[k] = list
+	}
+	joined := make([]label, 0, len(lists))
+	for k, list := range lists {
+		k.digests = newDigests(list)
+		joined = append(joined, k.label)
+		bytes += len(k.digests)
+	}
+	for _, l := range joined {
+		if bytes > bytesMax {
+			l.digests = ""
+		}
+		merged = append(merged, l)
+	}
+	if bytes > bytesMax {
+		return merged, 0
+	}
+	return merged, bytes
+}
 
 // mayMatch reports whether a seat's filter matches the message. For a condensed label it is true in doubt, and the
 // store then lets Pick evaluate the message again.

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"cmp"
 	"encoding/binary"
 	"maps"
 	"math"
@@ -8,43 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
-	"github.com/flotilla-log/flotilla/broker/internal/mq/selector"
 )
-
-// filter is a selector that consumers of a home use.
-type filter struct {
-	id       uint64 // ascends within a process
-	selector *selector.Selector
-	users    int
-}
-
-func (h *home) addFilter(text string) error {
-	if text == "" {
-		return nil
-	}
-	if h.filters[text] == nil {
-		s, err := mq.ParseSelector(text)
-		if err != nil {
-			return err
-		}
-		if h.filters == nil {
-			h.filters = map[string]*filter{}
-			h.hadFilters.Store(true)
-		}
-		h.filters[text] = &filter{id: h.d.serial.Add(1), selector: s}
-	}
-	h.filters[text].users++
-	return nil
-}
-
-func (h *home) removeFilter(text string) {
-	if f := h.filters[text]; f != nil {
-		f.users--
-		if f.users == 0 {
-			delete(h.filters, text)
-		}
-	}
-}
 
 // selective reports whether it matters which consumer gets a message.
 func (h *home) selective() bool { return h.grouped || len(h.filters) > 0 }
@@ -64,16 +29,21 @@ type seat struct {
 // plan assigns the messages of one Take to consumers. It is an mq.Picker that works on a copy of the roster, so the
 // store can call it without the home's mutex.
 type plan struct {
-	id         uint64 // unique within a process, because labels outlast a home
-	version    uint64 // of the roster
-	lowest     int32  // among the priorities of the seats
-	filters    []*filter
-	newest     uint64 // the highest ID among the filters of the seats
-	seats      map[*member]*seat
-	plain      []*seat // those without a filter
-	byFilter   map[uint64][]*seat
-	owners     map[groupID]*member
-	recovering bool // the owners are not all known yet
+	id      uint64 // unique within a process, because labels outlast a home
+	version uint64 // of the roster
+	lowest  int32  // among the priorities of the seats
+	filters []*filter
+	history history
+	newest  uint64 // the highest ID among the filters of the seats
+	// answeredFrom is the ID from which on a label with digests answers for all filters of the seats. byDigest has the
+	// highest ID among those filters that require each digest.
+	answeredFrom uint64
+	byDigest     map[uint32]uint64
+	seats        map[*member]*seat
+	plain        []*seat // those without a filter
+	byFilter     map[uint64][]*seat
+	owners       map[groupID]*member
+	recovering   bool // the owners are not all known yet
 
 	stepsLeft int // of selectors; without any, the plan wants no more messages
 	// cutOff is the first offset that is left to the next plan. The home lowers it while the store uses the plan.
@@ -91,7 +61,8 @@ func (h *home) newPlan(members []*member) *plan {
 	p := &plan{
 		version: h.version, filters: slices.Collect(maps.Values(h.filters)), owners: h.owners, recovering: h.recovering(),
 		seats: make(map[*member]*seat, len(members)), byFilter: map[uint64][]*seat{}, turns: h.turns,
-		stepsLeft: math.MaxInt, clock: &h.refusals, lowest: math.MaxInt32,
+		stepsLeft: math.MaxInt, clock: &h.refusals, lowest: math.MaxInt32, history: h.history,
+		byDigest: map[uint32]uint64{},
 	}
 	h.plans++
 	p.id = h.d.serial.Add(1)
@@ -104,6 +75,10 @@ func (h *home) newPlan(members []*member) *plan {
 		s := &seat{member: m, priority: m.info.Priority, credit: m.credit(), waited: m.turn}
 		if f := h.filters[m.info.Selector]; f != nil {
 			s.filter, p.newest, p.byFilter[f.id] = f.id, max(p.newest, f.id), append(p.byFilter[f.id], s)
+			p.answeredFrom = max(p.answeredFrom, cmp.Or(f.digestsFrom, f.id))
+			if f.digestsFrom > 0 {
+				p.byDigest[f.equality.Digest] = max(p.byDigest[f.equality.Digest], f.id)
+			}
 		} else {
 			p.plain = append(p.plain, s)
 		}
@@ -141,9 +116,19 @@ func (p *plan) Wants(stored any) bool {
 	return p.stepsLeft > 0 && (!ok || p.outdates(&l) || p.seatFor(&l) != nil)
 }
 
-// outdates reports whether a filter may match although the label does not list it: the filter is new, or it ran out of
-// steps and has more of them now.
-func (p *plan) outdates(l *label) bool { return l.newest < p.newest || l.sharedBy > len(p.filters) }
+// outdates reports whether a filter may match although the label does not list it: the filter is new and the digests do
+// not rule it out, or it ran out of steps and has more of them now.
+func (p *plan) outdates(l *label) bool {
+	switch {
+	case l.sharedBy > len(p.filters):
+		return true
+	case l.newest >= p.newest:
+		return false
+	case l.digests == "" || l.newest < p.answeredFrom:
+		return true
+	}
+	return l.digests.hasNewer(p.byDigest, l.newest)
+}
 
 // evaluate runs all filters on a message.
 func (p *plan) evaluate(m *mq.Message, group groupID) label {
@@ -176,6 +161,7 @@ func (p *plan) Pick(offset int64, m *mq.Message) (bool, any) {
 	l := p.evaluate(m, group)
 	s := p.seatFor(&l)
 	if s == nil {
+		p.anticipate(&l, m)
 		if l.matched.count() > matchedMax {
 			p.condense(&l)
 		}

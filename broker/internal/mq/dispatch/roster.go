@@ -56,7 +56,8 @@ type roster struct {
 	lastRank  uint64
 	drains    []drainer
 	filters   map[string]*filter // by selector
-	version   uint64             // changes when a new plan may accept messages that the last one refused
+	history   history
+	version   uint64 // changes when a new plan may accept messages that the last one refused
 
 	active    *member   // the single active consumer; it may have ended
 	resigned  time.Time // when active ended
