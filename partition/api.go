@@ -70,6 +70,8 @@ type ReadResult struct {
 	record.Read
 	record.Offsets
 	LeaderEpoch int32
+	// Uncached is set if the batches came from the object store, and reading them again would download them again.
+	Uncached bool
 }
 
 // Status is a replica at a glance.

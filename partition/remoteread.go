@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/flotilla-log/flotilla/partition/internal/archive"
@@ -34,7 +35,13 @@ func (r *Replica) readRemote(ctx context.Context, req ReadRequest, res ReadResul
 	defer cancel()
 	res.Read = record.Read{Next: req.Offset}
 	err = r.readObjectAt(ctx, req.Offset, func(o *raftlog.Object, content io.ReaderAt) (err error) {
-		res.Read, err = o.ReadBatches(content, req.Offset, res.End(req.Isolation), max(req.MaxBytes, 1))
+		limit, maxBytes := res.End(req.Isolation), max(req.MaxBytes, 1)
+		if spans, ok := content.(RemoteSpans); ok && spans.BypassesCache(maxBytes) {
+			res.Uncached = true
+			res.Read, err = readSpan(o, spans, req.Offset, limit, maxBytes)
+			return err
+		}
+		res.Read, err = o.ReadBatches(content, req.Offset, limit, maxBytes)
 		if ahead, ok := content.(RemoteReadAhead); ok && err == nil {
 			ahead.ReadAhead(func(ctx context.Context) iter.Seq[RemoteObject] { return r.objectsAfter(ctx, req.Offset) })
 		}
@@ -55,6 +62,36 @@ func (r *Replica) readRemote(ctx context.Context, req ReadRequest, res ReadResul
 		return res, r.rangeError(req.Offset)
 	}
 	return res, r.remoteError(req.Offset, err)
+}
+
+// RemoteSpans may be implemented by the content that RemoteStore.ReadObject passes on.
+type RemoteSpans interface {
+	// BypassesCache is called once for each read of batches. It reports whether the store could not keep the bytes
+	// around the read until the next one, so that the read should use ReadSpan.
+	BypassesCache(maxBytes int) bool
+	// ReadSpan downloads the bytes between two positions. The result can read others too, and is valid until release.
+	ReadSpan(pos, end int64) (content io.ReaderAt, release func(), err error)
+}
+
+// spanBytesMax bounds the memory that readSpan needs beside its result.
+const spanBytesMax = 4 << 20
+
+// readSpan is ReadBatches that downloads only what it returns. The result refers to none of the span's memory.
+func readSpan(o *raftlog.Object, spans RemoteSpans, from, limit record.Offset, maxBytes int) (record.Read, error) {
+	pos, end, next := o.Span(from, min(maxBytes, spanBytesMax))
+	content, release, err := spans.ReadSpan(pos, end)
+	if err != nil {
+		return record.Read{}, err
+	}
+	defer release()
+	res, err := o.ReadBatches(content, from, min(limit, next), maxBytes)
+	if err != nil || next >= limit || slices.ContainsFunc(res.Batches, func(b []byte) bool { return record.CountOf(b) > 0 }) {
+		return res, err
+	}
+	if res.Release != nil {
+		res.Release()
+	}
+	return o.ReadBatches(content, from, limit, maxBytes) // some clients cannot get past a response without records
 }
 
 // readObjectAt reads the object that has an offset.

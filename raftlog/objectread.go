@@ -3,6 +3,7 @@ package raftlog
 import (
 	"fmt"
 	"io"
+	"sort"
 	"time"
 
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -101,4 +102,20 @@ func (o *Object) search(r io.ReaderAt, from, limit record.Offset) search {
 		}
 		return nil
 	}
+}
+
+// Span returns the bytes of the object that a read from an offset needs, and the offset that follows them. They have up
+// to maxBytes, but at least one interval of the index. With next as its limit, ReadBatches reads nothing else, and the
+// read after it needs none of them again.
+func (o *Object) Span(from record.Offset, maxBytes int) (pos, end int64, next record.Offset) {
+	s := o.seg
+	pos = int64(s.points.byOffset(from).pos)
+	first := sort.Search(len(s.points), func(k int) bool { return s.points[k].offset > from })
+	beyond := sort.Search(len(s.points), func(k int) bool { return int64(s.points[k].pos)-pos > int64(maxBytes) })
+	last := max(first, beyond-1)
+	if last == len(s.points) || s.end-pos <= int64(maxBytes) {
+		return pos, s.end, s.next
+	}
+	next = s.points[last].offset
+	return pos, s.points.upper(next, s.end), next
 }

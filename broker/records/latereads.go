@@ -40,7 +40,7 @@ type partitionRead struct {
 	ended     chan struct{}   // closed when res and err are there
 	news      chan<- struct{} // of the fetch that waits for a late read; guarded by lateReads.mu
 	forgotten *time.Timer     // of a late read that has ended; the same
-	kept      time.Time       // when forgotten was set
+	kept      time.Time       // when forgotten was last set
 
 	diskLimits func() bool // Config.DiskLimitsReads
 }
@@ -171,6 +171,10 @@ func (l *lateReads) take(
 				return p, true
 			}
 			room.full = true
+			if p.forgotten != nil { // its consumer is still there
+				p.kept = time.Now()
+				p.forgotten.Reset(lateFor)
+			}
 		default:
 			if news != nil {
 				p.news = news

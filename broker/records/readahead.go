@@ -159,8 +159,9 @@ func refresh(r *partition.Replica, local bool, req partition.ReadRequest, res *p
 	return err == nil && int32(term) == res.LeaderEpoch && req.Offset >= res.LogStart
 }
 
-// worthReadingAhead reports whether a read was large and came from a file, and more records follow than it returned.
+// worthReadingAhead reports whether a read was large and came from a file or a cache, and more records follow than it
+// returned.
 func worthReadingAhead(req partition.ReadRequest, res partition.ReadResult) bool {
-	return res.Release != nil && res.Bytes >= aheadMinBytes && res.Bytes <= req.MaxBytes &&
+	return res.Release != nil && !res.Uncached && res.Bytes >= aheadMinBytes && res.Bytes <= req.MaxBytes &&
 		res.End(req.Isolation)-res.Next > res.Next-req.Offset
 }

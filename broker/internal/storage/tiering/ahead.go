@@ -20,13 +20,13 @@ const (
 	lookAheadTimeout = 10 * time.Second
 )
 
-// runChunks is the number of chunks in a run.
-func (s *Service) runChunks() int64 { return min(max(s.cache.limit/chunkBytes/8, 1), runChunksMax) }
-
 // loadRuns starts to download some runs of a segment, beginning with the rest of a chunk's run. It returns how many of
 // them lie beyond the segment's end.
 func (s *Service) loadRuns(name string, segmentBytes, from int64, runs int) (left int) {
 	length := s.runChunks()
+	if length == 0 {
+		return 0
+	}
 	for ; runs > 0 && from*chunkBytes < segmentBytes; runs-- {
 		to := (from/length + 1) * length
 		s.loadChunks(s.cache.reserve(name, from, to, segmentBytes)...)

@@ -92,6 +92,13 @@ func (c *cache) get(ctx context.Context, k key, size int64, load func(*item)) (*
 	return it, nil
 }
 
+// has reports whether an item is loaded or being loaded.
+func (c *cache) has(k key) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.items[k] != nil
+}
+
 // hold finds or adds an item. If there is no room, it returns a channel to wait for instead.
 func (c *cache) hold(k key, size int64) (it *item, fresh bool, released <-chan struct{}) {
 	c.mu.Lock()

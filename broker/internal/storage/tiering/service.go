@@ -60,6 +60,7 @@ func (p Partition) id() partitionID { return partitionID{p.TopicID, p.Partition}
 type Service struct {
 	cfg             Config
 	cache           cache
+	readers         readers
 	uploads, sweeps *semaphore.Weighted
 	lookAheads      *semaphore.Weighted
 	ctx             context.Context
