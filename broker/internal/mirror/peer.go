@@ -118,6 +118,8 @@ type PeerReply struct {
 	RestoredFrom string `json:",omitempty"`
 	// Incarnations has the api.TopicMetadata.Incarnation of each topic. Older releases leave it nil.
 	Incarnations map[string]int64
+	// SettingsDigest changes with the settings of any of the topics. If it is empty, they may have changed.
+	SettingsDigest string `json:",omitempty"`
 	// Ends has the end offsets after StepDemote, by topic and partition.
 	Ends map[string][]int64
 	// Pending says why Positions is incomplete or, after StepDemote, why the logs may still grow.

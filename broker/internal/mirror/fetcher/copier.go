@@ -104,7 +104,7 @@ func (s *session) firstOffset(ctx context.Context) (record.Offset, error) {
 
 func (s *session) follow(ctx context.Context, from record.Offset) error {
 	poller := s.link.pollerOf(s.at.leader)
-	sub := poller.subscribe(position{s.at, from})
+	sub := poller.subscribe(position{s.at, from}, s.progress)
 	defer poller.unsubscribe(sub)
 	for {
 		select {

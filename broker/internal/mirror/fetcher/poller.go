@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/wake"
+	"github.com/flotilla-log/flotilla/proto/record"
 )
 
 const (
@@ -17,6 +18,8 @@ const (
 	pollWait = 250 * time.Millisecond
 	// busyWait replaces pollWait while a partition is left out because its copier is behind.
 	busyWait = 5 * time.Millisecond
+	// idleWake is how often the copier of an idle partition gets a chunk, with which it repeats a postponed trim.
+	idleWake = 5 * time.Second
 	// A poller does not fetch while its copiers hold pendingBytes, nor for a copier that holds pendingChunks.
 	pendingBytes  = 2 * fetchBytes
 	pendingChunks = 2
@@ -40,17 +43,19 @@ type subscription struct {
 	chunks chan chunk // never blocks the poller
 
 	position
-	held, heldBytes int // delivered and not yet released
+	progress        *progress
+	start           record.Offset // of the last chunk
+	held, heldBytes int           // delivered and not yet released
 	served          uint64
 	delivered       time.Time
 	unanswered      int
 	failed          bool
 }
 
-func (p *poller) subscribe(from position) *subscription {
+func (p *poller) subscribe(from position, progress *progress) *subscription {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s := &subscription{position: from, chunks: make(chan chunk, pendingChunks)}
+	s := &subscription{position: from, progress: progress, chunks: make(chan chunk, pendingChunks)}
 	p.subs = append(p.subs, s)
 	wake.Up(p.news)
 	return s
@@ -72,6 +77,7 @@ func (p *poller) release(s *subscription, c chunk) {
 }
 
 func (p *poller) run() {
+	var session fetchSession
 	for l := p.link; l.ctx.Err() == nil; {
 		req := kmsg.NewPtrFetchRequest()
 		req.MaxBytes = l.throttle.wait(l.ctx, fetchBytes)
@@ -85,7 +91,7 @@ func (p *poller) run() {
 		}
 		req.MaxWaitMillis = int32(wait.Milliseconds())
 		began := time.Now()
-		if !p.deliver(subs, l.fetch(l.ctx, l.polls.Broker(int(p.broker)), req, positions)) {
+		if !p.deliver(subs, l.fetch(l.ctx, l.polls.Broker(int(p.broker)), &session, req, positions)) {
 			wake.Pause(l.ctx, busyWait-time.Since(began)) // in case the source does not wait
 		}
 	}
@@ -98,10 +104,11 @@ func (p *poller) ready() (subs []*subscription, positions []position, wait time.
 	defer p.mu.Unlock()
 	slices.SortStableFunc(p.subs, func(a, b *subscription) int { return cmp.Compare(a.served, b.served) })
 	held, wait := 0, pollWait
-	included := make(map[location]bool, len(p.subs)) // a request can name a partition only once
+	subs, positions = make([]*subscription, 0, len(p.subs)), make([]position, 0, len(p.subs))
+	included := make(map[partitionName]bool, len(p.subs)) // a request can name a partition only once
 	for _, s := range p.subs {
 		held += s.heldBytes
-		switch key := (location{topic: s.topic, partition: s.partition}); {
+		switch key := s.name(); {
 		case s.failed:
 		case s.held == pendingChunks || included[key]:
 			wait = busyWait
@@ -133,9 +140,19 @@ func (p *poller) deliver(subs []*subscription, chunks []chunk) (advanced bool) {
 			s.offset, s.served, advanced = c.last.Next(), p.served, true
 		case c.at.Sub(s.delivered) < pollWait/2: // a busy partition must not wake all idle copiers each time
 			continue
+		case s.idleAt(&c):
+			if confirmed := s.progress.confirm(c.sample); confirmed {
+				continue
+			}
 		}
 		s.held, s.heldBytes, s.delivered = s.held+1, s.heldBytes+c.bytes, c.at
+		s.start = c.start
 		s.chunks <- c
 	}
 	return advanced
+}
+
+// idleAt reports whether the copier has recently dealt with all that a chunk without batches says.
+func (s *subscription) idleAt(c *chunk) bool {
+	return s.held == 0 && s.offset == c.end && s.start == c.start && c.at.Sub(s.delivered) < idleWake
 }

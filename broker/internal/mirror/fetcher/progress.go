@@ -78,6 +78,17 @@ func (p *progress) fetched(s sample, mirrorEnd record.Offset) {
 	p.advance(mirrorEnd)
 }
 
+// confirm is fetched for a mirror that is known to have reached the sample's end. For any other, it returns false.
+func (p *progress) confirm(s sample) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.samples) > 0 || p.last.end != s.end || p.err != "" {
+		return false
+	}
+	p.last, p.synced = s, s.at
+	return true
+}
+
 func (p *progress) advance(mirrorEnd record.Offset) {
 	for len(p.samples) > 0 && p.samples[0].end <= mirrorEnd {
 		p.synced, p.reached, p.samples = p.samples[0].at, true, p.samples[1:]

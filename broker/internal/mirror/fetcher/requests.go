@@ -46,11 +46,14 @@ type chunk struct {
 	err     error
 }
 
-// fetch sends req for positions of one leader, and returns a chunk for each.
-func (l *link) fetch(ctx context.Context, to kmsg.Requestor, req *kmsg.FetchRequest, positions []position) []chunk {
-	req.ReplicaID, req.SessionEpoch, req.MinBytes = -1, -1, 1
+// fetch sends req for positions of one leader, and returns a chunk for each. s may be nil.
+func (l *link) fetch(
+	ctx context.Context, to kmsg.Requestor, s *fetchSession, req *kmsg.FetchRequest, positions []position,
+) []chunk {
+	req.ReplicaID, req.MinBytes = -1, 1
+	maxBytes := min(partitionBytes, req.MaxBytes)
 	topics := map[location]int{}
-	for _, p := range positions {
+	for _, p := range s.begin(req, positions, maxBytes) {
 		key := location{topic: p.topic, id: p.id}
 		i, found := topics[key]
 		if !found {
@@ -59,7 +62,7 @@ func (l *link) fetch(ctx context.Context, to kmsg.Requestor, req *kmsg.FetchRequ
 		}
 		part := kmsg.NewFetchRequestTopicPartition()
 		part.Partition, part.CurrentLeaderEpoch, part.FetchOffset = p.partition, p.epoch, int64(p.offset)
-		part.PartitionMaxBytes = min(partitionBytes, req.MaxBytes)
+		part.PartitionMaxBytes = maxBytes
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, part)
 	}
 	sent := time.Now() // the response's arrival would leave its transfer out of the lag
@@ -67,6 +70,7 @@ func (l *link) fetch(ctx context.Context, to kmsg.Requestor, req *kmsg.FetchRequ
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
+	unchanged, err := s.end(resp, err)
 	chunks := make([]chunk, len(positions))
 	if err != nil {
 		for i := range chunks {
@@ -81,12 +85,16 @@ func (l *link) fetch(ctx context.Context, to kmsg.Requestor, req *kmsg.FetchRequ
 		if resp.Version >= fetchByID {
 			key.topic, key.id = "", p.id
 		}
-		if answer := answers[key]; answer != nil {
+		switch answer := answers[key]; {
+		case answer != nil:
 			chunks[i] = parseChunk(answer)
-			chunks[i].at = sent
-		} else {
+			s.remember(p, &chunks[i])
+		case unchanged:
+			chunks[i] = s.repeat(p)
+		default:
 			chunks[i].err = errUnanswered
 		}
+		chunks[i].at = sent
 	}
 	return chunks
 }
@@ -143,7 +151,7 @@ func parseChunk(p *kmsg.FetchResponseTopicPartition) chunk {
 func (l *link) readCommitted(ctx context.Context, p position) chunk {
 	req := kmsg.NewPtrFetchRequest()
 	req.IsolationLevel, req.MaxBytes = 1, l.throttle.wait(ctx, lookupBytes)
-	c := l.fetch(ctx, l.lookups.Broker(int(p.leader)), req, []position{p})[0]
+	c := l.fetch(ctx, l.lookups.Broker(int(p.leader)), nil, req, []position{p})[0]
 	if c.err != nil {
 		_, _ = l.lookups.Metadata(ctx, []string{}) // the broker may have another address
 	}

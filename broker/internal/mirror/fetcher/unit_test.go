@@ -44,7 +44,7 @@ func (slowSource) Request(context.Context, kmsg.Request) (kmsg.Response, error) 
 func TestLagIncludesTheTransfer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newProgress(time.Time{})
-		c := new(link).fetch(t.Context(), slowSource{}, kmsg.NewPtrFetchRequest(), []position{{}})[0]
+		c := new(link).fetch(t.Context(), slowSource{}, nil, kmsg.NewPtrFetchRequest(), []position{{}})[0]
 		p.fetched(c.sample, 0)
 		if lag := p.status(0, time.Now()).Lag; c.err != nil || lag != 10*time.Second {
 			t.Errorf("the lag is %v, want 10s: %v", lag, c.err)

@@ -23,6 +23,9 @@ import (
 // pollEvery is the interval at which fetchers are assigned and promotions check their progress.
 const pollEvery = 100 * time.Millisecond
 
+// settledAfter is when, after the last change of a leader or of the metadata, it replaces pollEvery for the fetchers.
+const settledAfter = 2 * time.Second
+
 // Config has the parts of the broker that an Engine uses.
 type Config struct {
 	Topics interface {
@@ -79,8 +82,8 @@ func (e *Engine) Run(ctx context.Context) {
 	defer wg.Wait()
 	defer e.assignFollowers(ctx, &wg, nil)
 	local := localMirrors{broker: e.route.ID}
-	for ctx.Err() == nil {
-		changed, s := e.route.Metadata.Changed(), e.state()
+	for changedAt := time.Now(); ctx.Err() == nil; {
+		changed, moved, s := e.route.Metadata.Changed(), e.route.Wait(), e.state()
 		local.follow(s)
 		e.assignFetchers(s, &local)
 		if e.route.Metadata.IsLeader() {
@@ -89,12 +92,25 @@ func (e *Engine) Run(ctx context.Context) {
 			e.assignFollowers(ctx, &wg, nil)
 		}
 		var tick <-chan time.Time
-		if len(s.Mirrors) > 0 {
+		switch {
+		case len(s.Mirrors) == 0:
+			moved = nil
+		case time.Since(changedAt) < settledAfter: // a leader begins to serve some time after its election
 			tick = time.After(pollEvery)
+		default:
+			tick = time.After(settledAfter)
 		}
 		select {
 		case <-ctx.Done():
 		case <-changed:
+			changedAt = time.Now()
+		case <-moved:
+			changedAt = time.Now()
+			select { // leaders move in bursts
+			case <-ctx.Done():
+			case <-changed:
+			case <-time.After(pollEvery):
+			}
 		case <-tick:
 		}
 	}

@@ -32,6 +32,7 @@ func (e *Engine) InspectMirrorSource(ctx context.Context, req mirror.InspectRequ
 		out.Pending = err.Error()
 	}
 	if synced {
+		out.SettingsDigest = settingsDigest(e.state(), topics)
 		out.Subscriptions = subscriptionsOf(e.state(), topics, views)
 		out.Configured = configuredGroups(e.state(), topics, out.Subscriptions)
 	} else {

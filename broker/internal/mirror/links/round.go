@@ -36,6 +36,7 @@ type round struct {
 	// shared names the copiers that both clusters have, and memory has what each of them remembers.
 	shared []string
 	memory *sync.Map
+	own    map[string][]api.TopicSetting // see ownSettings
 	// tenants has those that the link copies, besides the default tenant.
 	tenants []tenancy.Key
 	// recordsOnly is set if the source is Flotilla, and no copier can run.

@@ -24,8 +24,7 @@ var inherited = []string{"cleanup.policy", "retention.ms", "retention.bytes", "d
 	"min.compaction.lag.ms", "max.message.bytes", "message.timestamp.type"}
 
 func (r *round) copyTopics(ctx context.Context, theirs sourceTopics, peer mirror.PeerReply) (failed error) {
-	s, req := r.state(), kmsg.NewPtrDescribeConfigsRequest()
-	asked := map[string]bool{}
+	s, asked := r.state(), map[string]bool{}
 	for _, name := range sortedKeys(theirs) {
 		_, inspected := peer.Incarnations[name]
 		switch t := s.Topic(name); {
@@ -42,22 +41,20 @@ func (r *round) copyTopics(ctx context.Context, theirs sourceTopics, peer mirror
 			failed = fmt.Errorf("topic %q is not known to all brokers of the source yet", name)
 		case t == nil || sameTopic(t, theirs):
 			asked[name] = true
-			req.Resources = append(req.Resources,
-				kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
 		}
 	}
 	if len(asked) == 0 {
 		return failed
 	}
-	resp, err := req.RequestWith(ctx, r.src)
+	resources, err := r.describeTopics(ctx, sortedKeys(asked), peer.SettingsDigest)
 	if err != nil {
-		return fmt.Errorf("reading the source's topic settings: %w", err)
+		return err
 	}
 	// A dead-letter topic must exist before the queues that name it.
-	slices.SortStableFunc(resp.Resources, func(a, b kmsg.DescribeConfigsResponseResource) int {
+	slices.SortStableFunc(resources, func(a, b kmsg.DescribeConfigsResponseResource) int {
 		return strings.Compare(deadLetterTopic(a), deadLetterTopic(b))
 	})
-	for _, res := range resp.Resources {
+	for _, res := range resources {
 		name, err := res.ResourceName, kerr.ErrorForCode(res.ErrorCode)
 		if err == nil && asked[name] {
 			want := api.CreateTopicRequest{Name: name, Partitions: int32(len(theirs[name].Partitions)),
@@ -100,7 +97,7 @@ func (r *round) settingsOf(res kmsg.DescribeConfigsResponseResource) map[string]
 			defaults[c.Name] = *c.Value
 		}
 	}
-	for _, own := range r.cfg.DescribeSettings(out, 1) {
+	for _, own := range r.ownSettings(out) {
 		if value, ok := defaults[own.Key]; ok && value != own.Value {
 			take(own.Key, value)
 		}
