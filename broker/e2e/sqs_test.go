@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -455,5 +456,27 @@ func TestSQSMoveTaskQueueTypes(t *testing.T) {
 		}
 		move["DestinationArn"] = arn + "jobs" + same
 		sqs.must(ctx, "StartMessageMoveTask", move)
+	}
+}
+
+// AWS reports the messages that have been moved so far, and a task stores its count only every few seconds.
+func TestSQSCancelledMoveTaskReportsItsCount(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1, Tune: withSQS})
+	ctx, cancel := c.Context()
+	defer cancel()
+	sqs := &sqsClient{t: t, url: "http://" + c.Broker(1).SQSAddr(), http: http.DefaultClient}
+	const arn = "arn:aws:sqs:us-east-1:000000000000:"
+	sqs.must(ctx, "CreateQueue", object{"QueueName": "dead"})
+	sqs.must(ctx, "CreateQueue", object{"QueueName": "jobs",
+		"Attributes": object{"RedrivePolicy": `{"deadLetterTargetArn":"` + arn + `dead","maxReceiveCount":1}`}})
+	c.Produce("dead", 0, slices.Repeat([]string{"job"}, 1000)...)
+	task := sqs.must(ctx, "StartMessageMoveTask",
+		object{"SourceArn": arn + "dead", "DestinationArn": arn + "jobs", "MaxNumberOfMessagesPerSecond": 10})
+	sqs.must(ctx, "ReceiveMessage", object{"QueueUrl": "jobs", "WaitTimeSeconds": 20})
+	moved := sqs.must(ctx, "CancelMessageMoveTask", task)["ApproximateNumberOfMessagesMoved"]
+	listed := sqs.must(ctx, "ListMessageMoveTasks", object{"SourceArn": arn + "dead"})["Results"].([]any)[0].(object)
+	if moved == 0.0 || listed["ApproximateNumberOfMessagesMoved"] != moved || listed["Status"] != "CANCELLED" {
+		t.Errorf("the cancellation reports %v messages, and the task is %v", moved, listed)
 	}
 }

@@ -46,7 +46,7 @@ func (s *Settings) allowance() allowance { return allowances[s.pressure] }
 
 // configuredOpenMax is how many messages may be open without pressure.
 func (s *Settings) configuredOpenMax() int {
-	if s.Order {
+	if s.Order || s.Fair { // SQS's queues are one or the other, and SQS allows 120,000 messages in flight
 		return cmp.Or(s.OpenMax, orderedMax)
 	}
 	return cmp.Or(s.OpenMax, openMax)

@@ -9,7 +9,7 @@ import (
 const (
 	MaxTransactionBytes    = 64 << 20 // of published messages
 	MaxTransactionMessages = 50_000   // published; as many can be acknowledged
-	MaxTransactionQueues   = 1000     // durable queues that get messages
+	MaxTransactionQueues   = 2500     // durable queues that get messages; more may not commit within a minute
 	MaxTransactionCopies   = 500_000  // messages, counted once for each queue that gets them
 )
 

@@ -27,7 +27,9 @@ const (
 	moveReport = 5 * time.Second
 	// moveSilence is how long a task may tell nothing before its broker counts as gone.
 	moveSilence = 30 * time.Second
-	moveRateMax = 500 // messages per second
+	// moveCancelWait is how long a cancellation waits for the task's count. A task looks for it every second.
+	moveCancelWait = 2500 * time.Millisecond
+	moveRateMax    = 500 // messages per second
 	// movePatience is how long a task waits for messages that it cannot get.
 	movePatience = 2 * queueadmin.Lock
 )
@@ -176,7 +178,24 @@ func (c *call) cancelMove(ctx context.Context, req *cancelMoveRequest) (*cancelM
 		return nil, resourceNotFound.errorf("Task does not exist.")
 	}
 	_, err = c.AlterTopic(ctx, api.AlterTopicRequest{Name: name, Set: map[string]string{cancelNote: req.TaskHandle}})
-	return &cancelMoveResult{t.ApproximateNumberOfMessagesMoved}, err
+	if err != nil {
+		return nil, err
+	}
+	return &cancelMoveResult{c.awaitEnd(ctx, name, t).ApproximateNumberOfMessagesMoved}, nil
+}
+
+// awaitEnd returns the last report of a task that was cancelled, or its latest one after moveCancelWait.
+func (c *call) awaitEnd(ctx context.Context, queue string, t *moveTask) *moveTask {
+	ctx, cancel := context.WithTimeout(ctx, moveCancelWait)
+	defer cancel()
+	for t.Status == moveRunning && ctx.Err() == nil {
+		server.Pause(ctx, moveCancelWait/50)
+		q, _ := c.DescribeQueue(ctx, queue) // after an error it has no task
+		if latest := c.lastTask(&q); latest != nil && latest.TaskHandle == t.TaskHandle {
+			t = latest
+		}
+	}
+	return t
 }
 
 // mover carries out a task, with the permissions of whoever has started it.
