@@ -29,9 +29,10 @@ type Client struct {
 
 	settler settler
 
-	explainer explainer
-	lookups   lookupOutcome
-	reached   atomic.Bool // a call has succeeded
+	explainer    explainer
+	lossWarnings explainer // see warnOfLoss
+	lookups      lookupOutcome
+	reached      atomic.Bool // a call has succeeded
 
 	keyProducers sync.Map // *keyProducers by TopicPartition
 

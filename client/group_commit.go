@@ -287,6 +287,6 @@ func (g *GroupConsumer) autoCommit() {
 	ctx, cancel := context.WithTimeout(g.ctx, g.cfg.sessionTimeout/3) // heartbeats wait meanwhile
 	defer cancel()
 	if err := g.commitProcessed(ctx, nil, false); err != nil && g.ctx.Err() == nil {
-		g.client.cfg.logger.Warn("automatic commit failed", "group", g.group, "error", err)
+		g.client.warnOfLoss(err, "automatic commit failed", "group", g.group)
 	}
 }

@@ -102,7 +102,7 @@ func (g *GroupConsumer) consumeOne(ctx context.Context, handle func(context.Cont
 	}
 	err = g.flush(context.WithoutCancel(ctx), nil, false)
 	if err != nil { // the next commit includes the record
-		g.client.cfg.logger.Warn("automatic commit failed", "group", g.group, "error", err)
+		g.client.warnOfLoss(err, "automatic commit failed", "group", g.group)
 	}
 	return nil
 }

@@ -162,7 +162,7 @@ func (g *GroupConsumer) takeOver(r *pb.JoinResponse) (again bool, err error) {
 	if len(revoked)+len(added) > 0 {
 		err = g.inPoll(func(ctx context.Context) {
 			if err := g.giveUp(ctx, revoked); err != nil {
-				g.client.cfg.logger.Warn("cannot commit before revoking partitions", "group", g.group, "error", err)
+				g.client.warnOfLoss(err, "cannot commit before revoking partitions", "group", g.group)
 			}
 			g.obtain(ctx, r, starts)
 		})
@@ -305,7 +305,7 @@ func (g *GroupConsumer) revokeAll() {
 	}
 	err := g.inPoll(func(ctx context.Context) {
 		if err := g.giveUp(ctx, tps); err != nil {
-			g.client.cfg.logger.Warn("cannot commit before revoking partitions", "group", g.group, "error", err)
+			g.client.warnOfLoss(err, "cannot commit before revoking partitions", "group", g.group)
 		}
 	})
 	_ = g.removed(err)

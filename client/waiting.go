@@ -36,13 +36,33 @@ func (c *Client) explainWait(since time.Time, err error) {
 	if report == nil {
 		return
 	}
-	c.explainer.mu.Lock()
-	defer c.explainer.mu.Unlock()
-	if time.Since(c.explainer.last) < explainEvery {
+	c.explainer.pace(func() { report(err) })
+}
+
+// pace calls report unless it has done so within explainEvery.
+func (e *explainer) pace(report func()) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if time.Since(e.last) < explainEvery {
 		return
 	}
-	c.explainer.last = time.Now()
-	report(err)
+	e.last = time.Now()
+	report()
+}
+
+// warnOfLoss reports an acknowledgement or a commit that has failed, and whose error no call returns. A client without
+// a logger warns slog.Default of the refusals that a retry or the end of a rebalance will not cure.
+func (c *Client) warnOfLoss(err error, message string, details ...any) {
+	details = append(details, "error", err)
+	if c.cfg.hasLogger {
+		c.cfg.logger.Warn(message, details...)
+		return
+	}
+	e, coded := errors.AsType[*Error](err)
+	if !coded || e.Retriable || e.Code == CodeIllegalGeneration || e.Code == CodeUnknownMember {
+		return
+	}
+	c.lossWarnings.pace(func() { slog.Warn("flotilla: "+message, details...) })
 }
 
 // reporterOf returns the function that reports the reason for a wait, or nil if the client keeps it to itself.

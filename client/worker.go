@@ -338,8 +338,8 @@ func (w *worker) settle(j *job, err error, crowded bool) {
 func (w *worker) settled(j *job, err error) {
 	defer w.jobs.Done()
 	if m := j.message; err != nil {
-		w.queue.client.cfg.logger.Warn("could not acknowledge a message; it may be redelivered",
-			"queue", m.Topic, "partition", m.Partition, "offset", m.Offset, "error", err)
+		w.queue.client.warnOfLoss(err, "could not acknowledge a message; it may be redelivered",
+			"queue", m.Topic, "partition", m.Partition, "offset", m.Offset)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -7,6 +7,7 @@ package mq
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/destination"
@@ -65,6 +66,18 @@ func (e *Error) Reworded(text string) error { return &Error{Refusal: e.Refusal, 
 // Refuse returns an *Error.
 func Refuse(r Refusal, format string, args ...any) error {
 	return &Error{Refusal: r, Text: fmt.Sprintf(format, args...)}
+}
+
+// inUse ends the text of RefuseInUse. Brokers pass on only a Refusal and its text.
+const inUse = " in use"
+
+// RefuseInUse refuses to delete a queue that has a consumer.
+func RefuseInUse(queue fmt.Stringer) error { return Refuse(PreconditionFailed, "%s%s", queue, inUse) }
+
+// IsInUse reports whether an error comes from RefuseInUse.
+func IsInUse(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.Refusal == PreconditionFailed && strings.HasSuffix(e.Text, inUse)
 }
 
 // RefusalOf returns the refusal in err, or 0.

@@ -42,6 +42,9 @@ func (c *conn) acknowledge(ack *codec.MessageAck) (err error) {
 	case ack.Kind == codec.PoisonAck:
 		k.settle(mq.Reject, covered)
 	default:
+		if ack.Kind == codec.StandardAck && len(covered) > 0 && len(covered) < int(ack.Count) {
+			c.WarnOfPartialAck(int(ack.Count), len(covered))
+		}
 		k.settle(mq.Ack, covered)
 	}
 	return nil

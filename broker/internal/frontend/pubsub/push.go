@@ -17,6 +17,7 @@ import (
 
 	pb "cloud.google.com/go/pubsub/v2/apiv1/pubsubpb"
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/time/rate"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/panics"
@@ -93,12 +94,13 @@ func toPushConfig(set map[string]string) *pb.PushConfig {
 // pusher sends messages to the endpoints that subscriptions name. Each broker with this front end does so for all of
 // them. They need not know of one another, as a message is given to one taker at a time.
 type pusher struct {
-	broker api.Broker
-	client http.Client
-	logger hclog.Logger
-	panics *panics.Reporter
-	memory *server.Budget // of the messages that are under way
-	spare  *server.Budget // for one message of each subscription, if memory is full
+	broker     api.Broker
+	client     http.Client
+	logger     hclog.Logger
+	failedAcks rate.Sometimes // limits warnings
+	panics     *panics.Reporter
+	memory     *server.Budget // of the messages that are under way
+	spare      *server.Budget // for one message of each subscription, if memory is full
 	// deliveries bounds the messages that are being read, and socketBytes the buffer of a connection. Both are zero
 	// without a memory limit.
 	deliveries  *server.Deliveries
@@ -112,7 +114,7 @@ type pusher struct {
 }
 
 func newPusher(b api.Broker, logger hclog.Logger) *pusher {
-	p := &pusher{broker: b, logger: logger, spare: server.NewBudget(1)}
+	p := &pusher{broker: b, logger: logger, spare: server.NewBudget(1), failedAcks: rate.Sometimes{Interval: time.Minute}}
 	p.client = http.Client{
 		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: pushesMax,
 			IdleConnTimeout: time.Minute, TLSHandshakeTimeout: 10 * time.Second, DialContext: p.dial, ForceAttemptHTTP2: true},
@@ -357,7 +359,13 @@ func (s *pushed) deliver(ctx context.Context, d *api.Delivery) {
 	verdict.Token, verdict.Strict, verdict.InTurn = d.Token, s.exactlyOnce, s.ordered
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deadlineMin*time.Second)
 	defer cancel()
-	_, _ = s.broker.SettleMessages(ctx, s.QueueRef, []api.Settlement{verdict}) // else its lock ends, and it comes again
+	outcomes, err := s.broker.SettleMessages(ctx, s.QueueRef, []api.Settlement{verdict})
+	if failure := errors.Join(append(outcomes, err)...); failure != nil && taken { // any other lock just expires
+		s.failedAcks.Do(func() {
+			s.logger.Warn("a pushed message could not be acknowledged, so it may be pushed again",
+				"subscription", s.Subscription, "error", failure)
+		})
+	}
 }
 
 // post returns true if the endpoint has taken the message.

@@ -45,7 +45,11 @@ func (h *home) attach(l *link, f *frame) {
 		a.register(&f.registrations[i], claim)
 	}
 	for _, s := range f.settlements {
-		a.settle(s, claim)
+		claimed := a.settle(s, claim)
+		// A read-only queue stores no acknowledgement, so a lock that has gone was replaced by the mirror's state.
+		if m := a.members[s.consumer]; m != nil && claimed < len(s.tokens) && !requeues(s.verb) && h.isMirror() {
+			m.send(frame{kind: kindRevoked})
+		}
 		h.rewind = h.rewind || requeues(s.verb)
 	}
 	h.giveBack(mq.Return, previous.list()) // these deliveries never arrived
@@ -145,10 +149,9 @@ func (a *attachment) register(r *registration, claim func(mq.Token) bool) {
 	h.refresh(m)
 }
 
-// settle queues a settlement for the store. A token that cannot be claimed is settled already.
-func (a *attachment) settle(s settlement, claim func(mq.Token) bool) {
+// settle queues a settlement for the store, and counts its tokens. One that cannot be claimed is settled already.
+func (a *attachment) settle(s settlement, claim func(mq.Token) bool) (claimed int) {
 	a.settled = s.number
-	claimed := 0
 	for _, t := range s.tokens {
 		if claim(t) {
 			a.h.queueSettlement(s.verb, t)
@@ -156,6 +159,7 @@ func (a *attachment) settle(s settlement, claim func(mq.Token) bool) {
 		}
 	}
 	a.countSettled(s, claimed)
+	return claimed
 }
 
 func (a *attachment) setBlocked(blocked bool) {

@@ -104,9 +104,19 @@ func (c *consumer) receive(f *frame) {
 		}
 	case kindRevoked:
 		c.revoked, c.revokedAt = c.revoked || f.number == 0 || f.number > uint64(c.excused), time.Now()
+		if c.revoked {
+			c.p.d.lostLocks.Do(c.warnRevoked)
+		}
 	case kindEnded:
 		c.end(f.refusal)
 	}
+}
+
+// warnRevoked tells the operator, because most acknowledgements have no response.
+func (c *consumer) warnRevoked() {
+	name := c.p.queue.Name
+	c.p.d.route.Logger.Warn("a consumer has lost the locks of its messages, so their acknowledgements have no effect",
+		"vhost", name.VHost, "queue", name.Name)
 }
 
 func (c *consumer) answer(refusal *mq.Error) {

@@ -56,6 +56,7 @@ type Dispatcher struct {
 
 	budget     *volatile.Budget
 	overBudget rate.Sometimes      // limits warnings
+	lostLocks  rate.Sometimes      // the same
 	reading    *semaphore.Weighted // bytes that homes are reading from backlogs
 	unwritten  budgets             // bytes that receivers hold
 	claim      *pool.Claim         // for unwritten
@@ -89,7 +90,8 @@ func New(cfg Config) *Dispatcher {
 		queues: map[mq.QueueID]*mq.Queue{}, durable: map[mq.QueueID]*mq.Queue{}, homes: map[mq.QueueID]*home{},
 		proxies: map[mq.QueueID]*proxy{}, owned: map[mq.Owner]map[uint64]*consumer{},
 		links: map[api.BrokerID]*link{}, overBudget: rate.Sometimes{Interval: time.Minute},
-		lastPart: map[mq.QueueID]int32{}, moved: movedTopics{added: make(chan struct{}, 1), names: map[string]bool{}},
+		lostLocks: rate.Sometimes{Interval: time.Minute},
+		lastPart:  map[mq.QueueID]int32{}, moved: movedTopics{added: make(chan struct{}, 1), names: map[string]bool{}},
 	}
 	d.serial.Store(rand.Uint64() >> 8)
 	d.budget, d.reading = volatile.NewBudget(d.limits.volatile), semaphore.NewWeighted(d.limits.reading)

@@ -86,7 +86,7 @@ func (c *Conn) bind(need *mq.Permission, b mq.Binding) error {
 func (c *Conn) deleteUnused(need *mq.Permission, name, title string) error {
 	_, err := invoke(c.ctx, c, mq.OpDeleteQueue, mq.Topology.DeleteQueue,
 		mq.DeleteQueue{Name: inVHost(name), IfUnused: true, Owner: c.owner, Managed: need})
-	if mq.RefusalOf(err) == mq.PreconditionFailed {
+	if mq.IsInUse(err) {
 		return Errorf(InUse, "%s has a consumer", title)
 	}
 	return err

@@ -11,6 +11,8 @@ import (
 	"cmp"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/proto/feature"
@@ -27,13 +29,24 @@ type Server struct {
 
 	now   func() time.Time
 	level func(feature.Level, api.Code) (feature.Level, error)
+
+	unmatched rate.Sometimes // limits the warnings of WarnOfPartialAck
 }
 
 // NewServer returns a Server without connections.
 func NewServer(front *server.Server, h server.Host) *Server {
-	s := &Server{Server: front, MaxBody: min(cmp.Or(h.MaxMessageBytes, bodyMax), bodyMax), now: h.Now, level: h.Level}
+	s := &Server{Server: front, MaxBody: min(cmp.Or(h.MaxMessageBytes, bodyMax), bodyMax), now: h.Now, level: h.Level,
+		unmatched: rate.Sometimes{Interval: time.Minute}}
 	if s.now == nil {
 		s.now = time.Now
 	}
 	return s
+}
+
+// WarnOfPartialAck reports an acknowledgement that counts more messages than it could be applied to.
+func (c *Conn) WarnOfPartialAck(counted, applied int) {
+	c.server.unmatched.Do(func() {
+		c.server.Logger.Warn("an acknowledgement does not match the delivered messages; some will be delivered again",
+			"protocol", c.server.Name, "client", c.nc.RemoteAddr(), "counted", counted, "applied", applied)
+	})
 }

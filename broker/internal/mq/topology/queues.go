@@ -309,7 +309,7 @@ func (t *Topology) DeleteQueue(ctx context.Context, req mq.DeleteQueue) (ready i
 		case req.IfEmpty && status.Ready+status.Delayed > 0, req.IfEmpty && q.Settings.KeepDeadLetters && status.Dead > 0:
 			return mq.Refuse(mq.PreconditionFailed, "%s not empty", s)
 		case req.IfUnused && len(status.Consumers) > 0:
-			return mq.Refuse(mq.PreconditionFailed, "%s in use", s)
+			return mq.RefuseInUse(s)
 		case status.Dead > 0 && q.Settings.DeadLetterExchange != nil && time.Since(began) < deadLetterWait:
 			return api.Errorf(api.CodeRequestTimedOut, "%s is still storing dead letters", s)
 		case status.Dead > 0 && q.Settings.DeadLetterExchange != nil:
