@@ -211,8 +211,8 @@
   subject: Committing a negative offset
   real: It is stored.
   flotilla: >-
-    -2 commits the log start offset, and other values delete the committed offset. In a transaction, all get
-    `INVALID_REQUEST`.
+    -2 commits the log start offset. Other values delete the committed offset, and so does -2 while the partition has
+    no leader. In a transaction, all get `INVALID_REQUEST`.
   reason: Tools may rely on -1 and -2 to reset a group.
   clients: TestNegativeOffsets
 
