@@ -85,7 +85,8 @@ func readSpan(o *raftlog.Object, spans RemoteSpans, from, limit record.Offset, m
 	}
 	defer release()
 	res, err := o.ReadBatches(content, from, min(limit, next), maxBytes)
-	if err != nil || next >= limit || slices.ContainsFunc(res.Batches, func(b []byte) bool { return record.CountOf(b) > 0 }) {
+	hasRecords := slices.ContainsFunc(res.Batches, func(b []byte) bool { return record.CountOf(b) > 0 })
+	if err != nil || next >= limit || hasRecords {
 		return res, err
 	}
 	if res.Release != nil {

@@ -17,7 +17,11 @@ import (
 const passingRound = passingMessages / oldMessages
 
 func (t *trial) dialSTOMP(ctx context.Context, clientID string) (*stomp.Conn, error) {
-	socket, err := new(net.Dialer).DialContext(ctx, "tcp", t.addrs("stomp")[0])
+	return t.dialSTOMPAt(ctx, 0, clientID)
+}
+
+func (t *trial) dialSTOMPAt(ctx context.Context, broker int, clientID string) (*stomp.Conn, error) {
+	socket, err := new(net.Dialer).DialContext(ctx, "tcp", t.addrs("stomp")[broker])
 	if err != nil {
 		return nil, err
 	}

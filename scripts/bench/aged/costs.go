@@ -40,6 +40,20 @@ func (t *trial) notePeak(broker int, when string) error {
 	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", t.pids()[broker]), []byte(resetPeak), 0)
 }
 
+// notePeaks records the largest resident memory that any broker has had since its start.
+func (t *trial) notePeaks(when string) error {
+	largest := 0.0
+	for broker := range t.pids() {
+		kib, err := t.procValue(broker, "status", "VmHWM")
+		if err != nil {
+			return err
+		}
+		largest = max(largest, kib/1024)
+	}
+	t.noteAtMost("Peak memory "+when+", MiB", largest, float64(t.limitMiB))
+	return nil
+}
+
 // profile requests a profile of the first broker, and keeps it if -profiles is set.
 func (t *trial) profile(ctx context.Context, page, name string) error {
 	if t.profiles == "" {

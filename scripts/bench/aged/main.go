@@ -34,6 +34,7 @@ type row struct {
 // scenario is rows that run on one cluster, in this order.
 type scenario struct {
 	brokers   int
+	configure func(*trial, *procs.Config) error   // may be nil
 	prepare   func(*trial, context.Context) error // may be nil
 	rows      []row
 	flags     []string
@@ -58,6 +59,17 @@ var scenarios = []scenario{
 	{brokers: 3, rows: []row{{"workers", (*trial).workers}}, listeners: []string{"amqp"}},
 	{brokers: 1, rows: []row{{"delays", (*trial).delays}}, listeners: []string{"amqp"}},
 	{brokers: 3, rows: []row{{"queues", (*trial).manyQueues}}, listeners: []string{"amqp"}},
+	{brokers: 3, rows: []row{{"selectors", (*trial).selectors}}, listeners: []string{"stomp"}},
+	{brokers: 3, rows: []row{{"durables", (*trial).durables}}, listeners: []string{"stomp"}},
+	{brokers: 3, rows: []row{{"pulsar-topics", (*trial).manyPulsarTopics}}, listeners: []string{"pulsar"}},
+	{brokers: 3, rows: []row{{"pulsar-shared", (*trial).sharedPulsar}}, listeners: []string{"pulsar"}},
+	{brokers: 3, rows: []row{{"pulsar-delays", (*trial).delayedPulsar}}, listeners: []string{"pulsar"}},
+	{brokers: 3, rows: []row{{"sqs-queues", (*trial).polledQueues}}, listeners: []string{"sqs"}},
+	{brokers: 3, rows: []row{{"sqs-in-flight", (*trial).inFlight}}, listeners: []string{"sqs"}},
+	{brokers: 3, rows: []row{{"shards", (*trial).resharded}}, listeners: []string{"kinesis"}},
+	{brokers: 3, rows: []row{{"logins", (*trial).logins}}, configure: (*trial).secure},
+	{brokers: 3, configure: (*trial).withStore, prepare: (*trial).fillArchive,
+		rows: []row{{"tiered", (*trial).tiered}, {"backup", (*trial).backup}, {"mirror", (*trial).mirror}}},
 }
 
 func rowNames() (names []string) {

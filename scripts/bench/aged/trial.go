@@ -2,8 +2,10 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"time"
 
@@ -25,6 +27,10 @@ type trial struct {
 	admin   *client.Admin
 	// sealedEnd is the offset up to which every partition of oldTopic can be read; 0 on other clusters.
 	sealedEnd int64
+	scratch   string // a directory that ends with the trial
+	// These are set if the cluster is secured. clientFlags is for the command line.
+	tls         *tls.Config
+	clientFlags []string
 }
 
 func (t *trial) play(ctx context.Context, s scenario) (err error) {
@@ -36,6 +42,16 @@ func (t *trial) play(ctx context.Context, s scenario) (err error) {
 	flags := append([]string{"--memory-limit", fmt.Sprintf("%dMiB", t.limitMiB)}, s.flags...)
 	config := procs.Config{Binary: t.binary, Brokers: s.brokers, Extra: flags, Kafka: true, Metrics: true,
 		Listeners: s.listeners}
+	t.scratch, err = os.MkdirTemp("", "flotilla-aged-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(t.scratch)) }()
+	if s.configure != nil {
+		if err := s.configure(t, &config); err != nil {
+			return err
+		}
+	}
 	cluster, cl, err := procs.Serve(ctx, config)
 	if err != nil {
 		return err
@@ -85,12 +101,14 @@ func (t *trial) awaitLeaders(ctx context.Context, topic string) error {
 }
 
 // start starts the first broker, and waits until all of its replicas have caught up.
-func (t *trial) start(ctx context.Context) error {
-	if err := t.cluster.Start(ctx, 0); err != nil {
+func (t *trial) start(ctx context.Context) error { return t.startBroker(ctx, 0) }
+
+func (t *trial) startBroker(ctx context.Context, broker int) error {
+	if err := t.cluster.Start(ctx, broker); err != nil {
 		return err
 	}
-	out, err := exec.CommandContext(ctx, t.binary, "health", "--ready", "--wait", t.timeout.String(),
-		"--brokers", t.cluster.Addrs()[0]).CombinedOutput()
+	args := []string{"health", "--ready", "--wait", t.timeout.String(), "--brokers", t.cluster.Addrs()[broker]}
+	out, err := exec.CommandContext(ctx, t.binary, append(args, t.clientFlags...)...).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("%w: %s", err, out)
 	}
