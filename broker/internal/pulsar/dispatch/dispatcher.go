@@ -116,6 +116,10 @@ func (s *subscription) round(w windows, at moment) plan {
 		s.running = false
 		return plan{stop: true}
 	}
+	if s.joined {
+		s.joined = false
+		s.rebalance()
+	}
 	s.acknowledgeBefore(at.start)
 	s.rounds++
 	s.largeRound = w.replay.large() || w.head.large() && (s.shared() || w.head.to > s.next)

@@ -225,3 +225,36 @@ func TestPagingMatchesAModel(t *testing.T) {
 		}
 	}
 }
+
+// A consumer joins while the writer of acknowledgements is locked out, so it must not visit the waiting entries.
+func TestJoiningConsumersRebalanceOnceBeforeTheNextDelivery(t *testing.T) {
+	r := newRig(t, delayedMax, func(record.Offset) int64 { return 0 })
+	r.elect(pulsar.KeyShared)
+	r.consumer.Spend(500)
+	const waiting = 1000
+	for o := range record.Offset(waiting) {
+		it := &item{Range: cursor.Range{From: o, To: o + 1}, hash: uint16(mix(uint32(o)))}
+		r.sub.track(it)
+		r.sub.enqueue(it)
+	}
+	for range 10 {
+		if _, err := r.sub.attach(pulsar.SubscribeRequest{Type: pulsar.KeyShared, Durable: true}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if n := r.consumer.waiting.Len(); n != waiting {
+		t.Errorf("joining has moved %d entries", waiting-n)
+	}
+	r.sub.round(r.read, r.moment)
+	for _, c := range r.sub.consumers {
+		c.waiting.Ascend(func(it *item) bool {
+			if r.sub.ownerOf(it.hash) != c {
+				t.Fatalf("entry %d waits for the wrong consumer", it.From)
+			}
+			return true
+		})
+	}
+	if n := r.consumer.waiting.Len(); n > waiting/2 {
+		t.Errorf("the first consumer keeps %d entries", n)
+	}
+}

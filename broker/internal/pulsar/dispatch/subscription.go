@@ -44,10 +44,13 @@ type subscription struct {
 	unsavedSpans map[record.Offset]bool
 	pager        pager
 
-	kind       pulsar.Type
-	typed      bool        // a consumer has set kind
-	consumers  []*consumer // in order of arrival
-	active     *consumer   // of Exclusive and Failover
+	kind      pulsar.Type
+	typed     bool        // a consumer has set kind
+	consumers []*consumer // in order of arrival
+	active    *consumer   // of Exclusive and Failover
+	// joined says that the next round must rebalance. That visits every item, and attach holds leader.control. If each
+	// of many consumers did it there, no acknowledgement would be written until all had joined.
+	joined     bool
 	running    bool
 	rounds     uint64 // counts those of the dispatcher
 	largeRound bool   // the dispatcher's current round has a large window
@@ -96,7 +99,12 @@ func (s *subscription) attach(req pulsar.SubscribeRequest) (pulsar.Consumer, err
 		waiting: newItems(byID), epoch: req.Epoch, announce: req.Type == pulsar.Failover}
 	s.kind, s.consumers, s.keepUntil = req.Type, append(s.consumers, c), time.Time{}
 	s.typed = true
-	s.rebalance()
+	if s.shared() {
+		s.joined = true
+		wake.Up(s.news)
+	} else {
+		s.rebalance()
+	}
 	if !s.running {
 		s.running = true
 		s.leader.term.Go(s.dispatch)
@@ -141,7 +149,7 @@ func (s *subscription) unload() {
 	s.typed = false
 }
 
-// rebalance follows each change of the consumers.
+// rebalance follows each change of the consumers, before anything is delivered.
 func (s *subscription) rebalance() {
 	defer wake.Up(s.news)
 	switch {
