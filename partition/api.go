@@ -70,8 +70,8 @@ type ReadResult struct {
 	record.Read
 	record.Offsets
 	LeaderEpoch int32
-	// Uncached is set if the batches came from the object store, and reading them again would download them again.
-	Uncached bool
+	// Crowded is set if the batches came from the object store, whose cache may not keep them for a second read.
+	Crowded bool
 }
 
 // Status is a replica at a glance.

@@ -36,8 +36,8 @@ func (r *Replica) readRemote(ctx context.Context, req ReadRequest, res ReadResul
 	res.Read = record.Read{Next: req.Offset}
 	err = r.readObjectAt(ctx, req.Offset, func(o *raftlog.Object, content io.ReaderAt) (err error) {
 		limit, maxBytes := res.End(req.Isolation), max(req.MaxBytes, 1)
-		if spans, ok := content.(RemoteSpans); ok && spans.BypassesCache(maxBytes) {
-			res.Uncached = true
+		if spans, ok := content.(RemoteSpans); ok && spans.Crowded(maxBytes) {
+			res.Crowded = true
 			res.Read, err = readSpan(o, spans, req.Offset, limit, maxBytes)
 			return err
 		}
@@ -66,11 +66,18 @@ func (r *Replica) readRemote(ctx context.Context, req ReadRequest, res ReadResul
 
 // RemoteSpans may be implemented by the content that RemoteStore.ReadObject passes on.
 type RemoteSpans interface {
-	// BypassesCache is called once for each read of batches. It reports whether the store could not keep the bytes
-	// around the read until the next one, so that the read should use ReadSpan.
-	BypassesCache(maxBytes int) bool
-	// ReadSpan downloads the bytes between two positions. The result can read others too, and is valid until release.
-	ReadSpan(pos, end int64) (content io.ReaderAt, release func(), err error)
+	// Crowded is called once for each read of batches. It reports whether the store could not keep the bytes around the
+	// read until the next one, so that the read should use ReadSpan.
+	Crowded(maxBytes int) bool
+	// ReadSpan downloads a span, unless the store still has one that includes its beginning. It returns the Next of the
+	// span that content has. content can read other bytes too, and is valid until release.
+	ReadSpan(want RemoteSpan) (content io.ReaderAt, next record.Offset, release func(), err error)
+}
+
+// RemoteSpan is a result of raftlog.Object.Span.
+type RemoteSpan struct {
+	Pos, End int64
+	Next     record.Offset
 }
 
 // spanBytesMax bounds the memory that readSpan needs beside its result.
@@ -79,7 +86,7 @@ const spanBytesMax = 4 << 20
 // readSpan is ReadBatches that downloads only what it returns. The result refers to none of the span's memory.
 func readSpan(o *raftlog.Object, spans RemoteSpans, from, limit record.Offset, maxBytes int) (record.Read, error) {
 	pos, end, next := o.Span(from, min(maxBytes, spanBytesMax))
-	content, release, err := spans.ReadSpan(pos, end)
+	content, next, release, err := spans.ReadSpan(RemoteSpan{pos, end, next})
 	if err != nil {
 		return record.Read{}, err
 	}

@@ -82,49 +82,53 @@ func (x *excerpts) expire(r *partition.Replica, p *partitionPositions) {
 	p.Remove(0, math.MaxInt64)
 }
 
-// readExcerpt serves a fetch of one partition that has more records than the caller wants. It returns false if the
-// partition has to be read as usual.
-func (f *fetch) readExcerpt(i int, room *room) (done bool) {
-	p, out, x := &f.req.Partitions[i], &f.results[i], &f.log.excerpts
-	end := p.Offset + record.Offset(p.MaxRecords)
-	few := p.MaxRecords > 0 && p.MaxRecords <= excerptRecordsMax && end < out.End(f.req.Isolation)
-	if !few || len(f.parts) > 1 || p.Offset < out.LogStart || f.log.diskLimitsReads() {
+// wantsExcerpt reports whether a fetch is of one partition, which has more records than the caller wants.
+func (f *fetch) wantsExcerpt() bool {
+	p, out := &f.req.Partitions[0], &f.results[0]
+	if len(f.parts) > 1 || p.MaxRecords <= 0 || p.MaxRecords > excerptRecordsMax {
 		return false
 	}
-	cache := x.open(f.parts[i].replica)
-	defer x.close(cache)
-	maxBytes := min(room.left, cmp.Or(max(p.MaxBytes, 0), room.left))
-	res := readRange(f.parts[i].replica, &cache.Cache, p.Offset, end, maxBytes)
-	if len(res.Batches) == 0 {
-		return false
-	}
-	out.Read = res
-	room.take(res.Bytes)
-	return true
+	backlog := p.Offset >= out.LogStart && p.Offset+record.Offset(p.MaxRecords) < out.End(f.req.Isolation)
+	return backlog && !f.log.diskLimitsReads()
 }
 
-// readRange reads the records between two offsets, until it meets a gap or a transaction, or the result is full.
-func readRange(log positions.Log, cache *positions.Cache, from, to record.Offset, maxBytes int) record.Read {
+// read returns so many records of a replica, or as many as fit. ok is false if they have to be read as usual.
+func (x *excerpts) read(r *partition.Replica, req partition.ReadRequest, records int) (_ record.Read, ok bool) {
+	cache := x.open(r)
+	defer x.close(cache)
+	return readRange(r, &cache.Cache, req.Offset, req.Offset+record.Offset(records), req.MaxBytes)
+}
+
+// readRange reads the records between two offsets, or as many as fit. ok is false if it meets a gap, a transaction or
+// a part of a compressed batch, because a client may take a short page for the end of the log.
+func readRange(
+	log positions.Log, cache *positions.Cache, from, to record.Offset, maxBytes int,
+) (_ record.Read, ok bool) {
 	res := record.Read{Next: from}
 	for more := true; more && res.Next < to; {
 		e := cache.At(res.Next)
 		if e == nil && cache.Budget.HasSpare() {
 			e, more = scanRange(log, &res, to, maxBytes)
-			if e != nil && res.Next >= e.To { // nothing is left for later
+			if e != nil && res.Next < e.To {
+				cache.Add(e)
+			}
+			if !more || res.Next == to || e != nil && res.Next >= e.To {
 				continue
 			}
-			cache.Add(e)
 		}
 		batch, next, err := e.Read(log, res.Next, to, maxBytes-res.Bytes)
-		if err == nil && more {
-			more = res.Add(batch, next, to, maxBytes)
-		}
-		if errors.Is(err, positions.ErrMoved) || e != nil && res.Next >= e.To {
+		if errors.Is(err, positions.ErrMoved) {
 			cache.Remove(e.From, e.To)
 		}
-		more = more && err == nil
+		if err != nil {
+			return record.Read{}, false
+		}
+		more = res.Add(batch, next, to, maxBytes)
+		if res.Next >= e.To {
+			cache.Remove(e.From, e.To)
+		}
 	}
-	return res
+	return res, true
 }
 
 // scanRange adds the batches around res.Next that are wanted whole, and notes the positions of the later records. more

@@ -38,7 +38,7 @@ func TestSmallLimitsReadEachByteAtMostThreeTimes(t *testing.T) {
 			var got []record.Record
 			for len(got) < len(want) {
 				from := record.Offset(len(got))
-				res := readRange(r, &cache.Cache, from, min(from+25, record.Offset(len(want))), 500_000)
+				res, _ := readRange(r, &cache.Cache, from, min(from+25, record.Offset(len(want))), 500_000)
 				for _, batch := range res.Batches {
 					got = append(got, recordtest.Records(batch)...)
 				}
@@ -69,18 +69,21 @@ func (l fixedBatches) ScanAround(_ record.Offset, visit func([]byte, int64)) boo
 
 func (fixedBatches) ReadPosition(record.Offset, int64, []byte) bool { return false }
 
-// An excerpt has no list of aborted transactions.
-func TestExcerptsEndBeforeTransactionsAndExpire(t *testing.T) {
+// An excerpt has no list of aborted transactions, and must not end early.
+func TestExcerptsLeaveTransactionsToTheUsualReadAndExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := fixedBatches{recordtest.Batch(2, 10, recordtest.At(0, 1)),
 			recordtest.Batch(2, 10, recordtest.At(2, 1), recordtest.Producer(1, 0, 0), recordtest.Transactional()),
 			recordtest.Batch(2, 10, recordtest.At(4, 1))}
 		var x excerpts
 		cache := x.open(nil)
-		for from, next := range map[record.Offset]record.Offset{0: 2, 2: 2, 3: 3} {
+		if res, ok := readRange(log, &cache.Cache, 0, 2, 1000); !ok || res.Next != 2 {
+			t.Errorf("the read before the transaction ends at %d", res.Next)
+		}
+		for _, from := range []record.Offset{0, 2, 3} {
 			cache.Remove(0, 6)
-			if res := readRange(log, &cache.Cache, from, 6, 1000); res.Next != next {
-				t.Errorf("the read from offset %d ends at %d, want %d", from, res.Next, next)
+			if res, ok := readRange(log, &cache.Cache, from, 6, 1000); ok {
+				t.Errorf("the read from offset %d ends at %d", from, res.Next)
 			}
 		}
 		kept := x.used.Load()

@@ -314,11 +314,9 @@ func (f *fetch) look(room *room) (reads []*partitionRead, tookLate bool) {
 		}
 		p, r, out := &f.req.Partitions[i], f.parts[i].replica, &f.results[i]
 		req := partition.ReadRequest{Offset: p.Offset, MaxBytes: p.MaxBytes, Isolation: f.req.Isolation}
-		if done := f.readExcerpt(i, room); done {
-			continue
-		}
+		excerpt := f.wantsExcerpt()
 		// Partitions get room in the order of the request, so none may overtake a read that has yet to be made.
-		if len(reads) == 0 {
+		if len(reads) == 0 && !excerpt {
 			if done := f.readCached(i, req, room); done {
 				continue
 			}
@@ -337,6 +335,9 @@ func (f *fetch) look(room *room) (reads []*partitionRead, tookLate bool) {
 		}
 		reads = append(reads, &partitionRead{replica: r, local: f.local(i), out: out, ended: make(chan struct{}),
 			panics: l.route.Panics, ahead: &l.late.ahead, diskLimits: l.cfg.DiskLimitsReads, req: req, part: i})
+		if excerpt {
+			reads[0].excerpts, reads[0].records = &l.excerpts, p.MaxRecords
+		}
 	}
 	return reads, tookLate
 }

@@ -43,6 +43,10 @@ type partitionRead struct {
 	kept      time.Time       // when forgotten was last set
 
 	diskLimits func() bool // Config.DiskLimitsReads
+
+	// excerpts is set if the caller wants only so many records. Such a read is the only one of its fetch.
+	excerpts *excerpts
+	records  int
 }
 
 // run reads. It is called once.

@@ -124,6 +124,11 @@ func (p *partitionRead) read(ctx context.Context, req partition.ReadRequest) (pa
 	if p.local {
 		read = r.ReadLocal
 	}
+	if p.excerpts != nil {
+		if excerpt, ok := p.excerpts.read(r, req, p.records); ok {
+			return partition.ReadResult{Read: excerpt, Offsets: p.out.Offsets, LeaderEpoch: p.out.LeaderEpoch}, nil
+		}
+	}
 	res := p.ahead.take(aheadKey{r, req})
 	if len(res.Batches) == 0 || !refresh(r, p.local, req, &res) {
 		var err error
@@ -159,9 +164,9 @@ func refresh(r *partition.Replica, local bool, req partition.ReadRequest, res *p
 	return err == nil && int32(term) == res.LeaderEpoch && req.Offset >= res.LogStart
 }
 
-// worthReadingAhead reports whether a read was large and came from a file or a cache, and more records follow than it
-// returned.
+// worthReadingAhead reports whether a read was large and came from a file or a cache with room, and more records follow
+// than it returned.
 func worthReadingAhead(req partition.ReadRequest, res partition.ReadResult) bool {
-	return res.Release != nil && !res.Uncached && res.Bytes >= aheadMinBytes && res.Bytes <= req.MaxBytes &&
+	return res.Release != nil && !res.Crowded && res.Bytes >= aheadMinBytes && res.Bytes <= req.MaxBytes &&
 		res.End(req.Isolation)-res.Next > res.Next-req.Offset
 }

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"hash/maphash"
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -11,14 +12,17 @@ import (
 // nothing about. Spring's JmsTemplate opens a consumer for each receive, with the same selector or with a new
 // correlation ID. So labels also answer for two kinds of selectors that no consumer has at the moment:
 //
-//  1. Those that consumers have had lately. They keep their IDs, and are still evaluated for skipped messages.
+//  1. Those that have lately come back after their last consumer had left. They keep their IDs, and are still evaluated
+//     for skipped messages. A selector that is used only once costs nothing afterwards.
 //  2. Those that require an identifier to equal a literal, if a selector has compared that identifier before. A label
 //     has a digest of the message's value.
 
 const (
 	// A home remembers formerMax selectors with formerBytesMax bytes in all, and comparedMax identifiers.
-	formerMax, formerBytesMax = 32, 16 << 10
+	formerMax, formerBytesMax = 16, 16 << 10
 	comparedMax               = 4
+	// departedMax is how many selectors a home recognizes when they come back.
+	departedMax = 64
 	// formerSteps is what a former selector may take for a message. If it needs more, it counts as a possible match.
 	formerSteps = 1000
 )
@@ -28,6 +32,7 @@ type filter struct {
 	id       uint64 // ascends within a process
 	selector *selector.Selector
 	users    int
+	returned bool // the home has had this selector before
 
 	equality selector.Equality
 	// digestsFrom is the ID from which on labels have a digest for the equality. It is 0 for a filter without one.
@@ -44,7 +49,10 @@ type compared struct {
 type history struct {
 	former   []*filter  // without users; the oldest first
 	compared []compared // the least recently used first
+	departed []uint64   // hashes of the selectors that have been used once; the oldest first
 }
+
+var departedSeed = maphash.MakeSeed()
 
 func (h *home) addFilter(text string) error {
 	if text == "" {
@@ -76,7 +84,7 @@ func (h *home) filterFor(text string) (*filter, error) {
 		h.history.former = slices.Concat(former[:i], former[i+1:])
 		return former[i], nil
 	}
-	f := &filter{selector: s}
+	f := &filter{selector: s, returned: slices.Contains(h.history.departed, maphash.String(departedSeed, s.String()))}
 	if equality, ok := s.Equality(); ok {
 		f.equality, f.digestsFrom = equality, h.compare(equality.Identifier)
 	}
@@ -116,6 +124,11 @@ func (h *home) removeFilter(text string) {
 }
 
 func (h *history) remember(f *filter) {
+	if !f.returned {
+		departed := append(slices.Clone(h.departed), maphash.String(departedSeed, f.selector.String()))
+		h.departed = departed[max(len(departed)-departedMax, 0):]
+		return
+	}
 	former := append(slices.Clone(h.former), f)
 	first, bytes := len(former), 0
 	for ; first > 0 && len(former)-first < formerMax; first-- {

@@ -66,7 +66,8 @@ func TestPollersDoNotReadSkippedMessagesAgain(t *testing.T) {
 		selector    string
 		read, found bool
 	}{
-		{"n > 1000", true, false}, {"kind LIKE 'im%'", true, false}, {"n > 1000", false, false},
+		{"n > 1000", true, false}, {"kind LIKE 'im%'", true, false}, {"n > 1000", true, false},
+		{"kind LIKE 'im%'", true, false}, {"n > 1000", false, false},
 		{"id = 'r1'", true, false}, {"id = 'r2'", false, false}, {"id = 'r3' AND n > 0", false, false},
 		{"kind LIKE 'im%'", false, false}, {"id = 'm7'", true, true}, {"kind = 'image'", true, false},
 		{"kind = 'sound'", false, false}, {"id = 'r4'", false, false}, {"kind = 'video'", true, true},
@@ -114,15 +115,38 @@ func TestLabelsHideNoMessageFromLaterSelectors(t *testing.T) {
 func TestHistoryIsBounded(t *testing.T) {
 	b := newBacklog(t, 0)
 	for i := range 100 {
-		b.poll(fmt.Sprintf("p%d = 1 AND n > 0", i))
+		b.poll(fmt.Sprintf("n < %d", i))
+	}
+	if h := b.home.history; len(h.former) != 0 || len(h.departed) != departedMax {
+		t.Errorf("of selectors that were used once, %d are evaluated and %d known", len(h.former), len(h.departed))
+	}
+	for i := range 200 {
+		b.poll(fmt.Sprintf("p%d = 1 AND n > 0", i/2))
 	}
 	if h := b.home.history; len(h.former) != formerMax || len(h.compared) != comparedMax {
 		t.Errorf("%d selectors and %d identifiers are remembered", len(h.former), len(h.compared))
 	}
-	for i := range 10 {
-		b.poll(fmt.Sprintf("n > %d OR id = '%s'", i, strings.Repeat("x", 8000)))
+	for i := range 20 {
+		b.poll(fmt.Sprintf("n > %d OR id = '%s'", i/2, strings.Repeat("x", 8000)))
 	}
 	if n := len(b.home.history.former); n != 2 {
 		t.Errorf("%d long selectors are remembered", n)
+	}
+}
+
+// A condensed label is evaluated again for each consumer that regains credit.
+func TestFormerSelectorsDoNotCondenseLabels(t *testing.T) {
+	b := newBacklog(t, 10)
+	for i := range 2 * formerMax {
+		b.poll(fmt.Sprintf("n < %d", 100+i/2))
+	}
+	for i := range matchedMax { // their consumers have no credit
+		if err := b.home.addFilter(fmt.Sprintf("n < %d", 1000+i)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	b.poll("kind = 'image'")
+	if l := b.labels[0].(label); l.condensed || l.matched.count() != matchedMax+formerMax {
+		t.Errorf("the label is %+v", l)
 	}
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker/internal/mq/selector"
 )
 
-// matchedMax bounds the filters in a label, so that a skipped message's memory does not grow with a queue's selectors.
+// matchedMax bounds the consumers' filters in a label, so that a skipped message's memory does not grow with a queue's
+// selectors.
 const matchedMax = 16
 
 // label is what a plan has to know of a message. Labels are comparable, so that a store can keep one for many.
@@ -96,7 +97,11 @@ func (d digests) hasNewer(ids map[uint32]uint64, newest uint64) bool {
 // anticipate adds what later consumers may ask to the label of a message that Pick has refused.
 func (p *plan) anticipate(l *label, m *mq.Message) {
 	lookup := m.Identifier
-	for _, f := range p.history.former {
+	former := p.history.former
+	if l.condensed { // it lists no filters, and so has every new consumer evaluate the message
+		former = nil
+	}
+	for _, f := range former {
 		matches, steps := f.selector.MatchesWithin(lookup, formerSteps)
 		p.stepsLeft -= steps
 		l.newest = max(l.newest, f.id)

@@ -161,10 +161,10 @@ func (p *plan) Pick(offset int64, m *mq.Message) (bool, any) {
 	l := p.evaluate(m, group)
 	s := p.seatFor(&l)
 	if s == nil {
-		p.anticipate(&l, m)
 		if l.matched.count() > matchedMax {
 			p.condense(&l)
 		}
+		p.anticipate(&l, m)
 		return false, l
 	}
 	p.turns++

@@ -20,10 +20,9 @@ const (
 	lookAheadTimeout = 10 * time.Second
 )
 
-// loadRuns starts to download some runs of a segment, beginning with the rest of a chunk's run. It returns how many of
-// them lie beyond the segment's end.
-func (s *Service) loadRuns(name string, segmentBytes, from int64, runs int) (left int) {
-	length := s.runChunks()
+// loadRuns starts to download some runs of length chunks, beginning with the rest of a chunk's run. It returns how many
+// of them lie beyond the segment's end.
+func (s *Service) loadRuns(name string, segmentBytes, from, length int64, runs int) (left int) {
 	if length == 0 {
 		return 0
 	}
@@ -44,7 +43,7 @@ type objectReader struct {
 var _ partition.RemoteReadAhead = (*objectReader)(nil)
 
 func (r *objectReader) ReadAhead(following func(context.Context) iter.Seq[partition.RemoteObject]) {
-	s, runs := r.s, r.runsLeft
+	s, runs, length := r.s, r.runsLeft, r.runChunks()
 	if runs == 0 {
 		return
 	}
@@ -55,7 +54,9 @@ func (r *objectReader) ReadAhead(following func(context.Context) iter.Seq[partit
 		defer s.lookAheads.Release(1)
 		ctx, cancel := context.WithTimeout(s.ctx, lookAheadTimeout)
 		defer cancel()
-		_ = s.cfg.Panics.Run(panics.Background, "download", func() { r.remote.loadObjects(ctx, following(ctx), runs) })
+		_ = s.cfg.Panics.Run(panics.Background, "download", func() {
+			r.remote.loadObjects(ctx, following(ctx), length, runs)
+		})
 	})
 	if !started {
 		s.lookAheads.Release(1)
@@ -63,10 +64,10 @@ func (r *objectReader) ReadAhead(following func(context.Context) iter.Seq[partit
 }
 
 // loadObjects loads the first runs of some objects, and their indexes. The read that needs an object reports its error.
-func (r remote) loadObjects(ctx context.Context, objects iter.Seq[partition.RemoteObject], runs int) {
+func (r remote) loadObjects(ctx context.Context, objects iter.Seq[partition.RemoteObject], length int64, runs int) {
 	for o := range objects {
 		name := r.s.prefix(r.id) + o.Name
-		runs = r.s.loadRuns(name, o.Info.SegmentBytes, 0, runs)
+		runs = r.s.loadRuns(name, o.Info.SegmentBytes, 0, length, runs)
 		if _, err := r.index(ctx, name, o.Info); err != nil || runs == 0 {
 			return
 		}

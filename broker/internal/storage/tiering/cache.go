@@ -3,9 +3,11 @@ package tiering
 import (
 	"container/list"
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/buggify"
+	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
 
@@ -13,8 +15,8 @@ const (
 	chunkBytes = 1 << 20
 	// itemOverhead is charged for each item, so that tiny objects cannot fill the memory.
 	itemOverhead = 1 << 10
-	// wholeItem is the chunk number of an object's index, and of a page.
-	wholeItem = -1
+	// wholeItem is the chunk number of an object's index, and of a page. spanItem is that of a span.
+	wholeItem, spanItem = -1, -2
 )
 
 var chunkBuffers = sync.Pool{New: func() any { return new([chunkBytes]byte) }}
@@ -24,9 +26,10 @@ var evictChunk = buggify.New("tiered-cache", 4)
 type key struct {
 	name  string
 	chunk int64
+	span  partition.RemoteSpan
 }
 
-// item is a chunk, an index or a page. Its loader sets the results before loaded is closed.
+// item is a chunk, a span, an index or a page. Its loader sets the results before loaded is closed.
 type item struct {
 	key
 	size   int64
@@ -43,7 +46,9 @@ type item struct {
 }
 
 // pooled reports whether the item takes one of chunkBuffers. The last chunk of a segment does unless it is short.
-func (it *item) pooled() bool { return it.chunk != wholeItem && it.size > chunkBytes/4*3 }
+func (it *item) pooled() bool {
+	return it.chunk != wholeItem && it.size > chunkBytes/4*3 && it.size <= chunkBytes
+}
 
 // cost is what the item counts against the cache's limit.
 func (it *item) cost() int64 {
@@ -53,16 +58,19 @@ func (it *item) cost() int64 {
 	return it.size + itemOverhead
 }
 
-// cache holds items up to a limit, which includes those that are being loaded. It drops the least recently used first.
+// cache holds items up to a limit, which includes those that are being loaded. It drops the least recently used first,
+// but keeps indexes and pages while these take less than half of it: every read of an object needs them again.
 // A reader holds one item at a time, so waiting for room cannot deadlock.
 type cache struct {
 	limit int64
 
-	mu           sync.Mutex
-	items        map[key]*item
-	idle         list.List // oldest first
-	used, unread int64
-	released     chan struct{} // closed by the next release; nil: nobody waits
+	mu              sync.Mutex
+	items           map[key]*item
+	spans           map[string][]partition.RemoteSpan // those in items, by object
+	idle, idleWhole list.List                         // oldest first
+	used, unread    int64
+	whole           int64         // the cost of the indexes and pages in items
+	released        chan struct{} // closed by the next release; nil: nobody waits
 }
 
 // get returns a loaded item, which the caller releases. If the item is new, get calls load, which must not block.
@@ -92,19 +100,53 @@ func (c *cache) get(ctx context.Context, k key, size int64, load func(*item)) (*
 	return it, nil
 }
 
-// has reports whether an item is loaded or being loaded.
-func (c *cache) has(k key) bool {
+// hasChunks reports whether the chunks from first to last are loaded or being loaded.
+func (c *cache) hasChunks(name string, first, last int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.items[k] != nil
+	for first <= last && c.items[key{name: name, chunk: first}] != nil {
+		first++
+	}
+	return first > last
+}
+
+// spanAt returns a span in the cache that has the beginning of want, or else want.
+func (c *cache) spanAt(name string, want partition.RemoteSpan) partition.RemoteSpan {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, span := range c.spans[name] {
+		if span.Pos <= want.Pos && want.Pos < span.End {
+			return span
+		}
+	}
+	return want
+}
+
+func (c *cache) idleListOf(it *item) *list.List {
+	if it.chunk == wholeItem {
+		return &c.idleWhole
+	}
+	return &c.idle
+}
+
+// victim returns the item to drop next, or nil if all are in use.
+func (c *cache) victim() *item {
+	oldest := c.idle.Front()
+	if c.idleWhole.Len() > 0 && (oldest == nil || c.whole > c.limit/2) {
+		oldest = c.idleWhole.Front()
+	}
+	if oldest == nil {
+		return nil
+	}
+	return oldest.Value.(*item)
 }
 
 // hold finds or adds an item. If there is no room, it returns a channel to wait for instead.
 func (c *cache) hold(k key, size int64) (it *item, fresh bool, released <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if oldest := c.idle.Front(); oldest != nil && evictChunk.Fires() {
-		c.drop(oldest.Value.(*item))
+	if oldest := c.victim(); oldest != nil && evictChunk.Fires() {
+		c.drop(oldest)
 	}
 	if it = c.items[k]; it == nil {
 		it, fresh = c.add(k, size), true
@@ -122,7 +164,7 @@ func (c *cache) hold(k key, size int64) (it *item, fresh bool, released <-chan s
 func (c *cache) use(it *item) {
 	it.users++
 	if it.idle != nil {
-		c.idle.Remove(it.idle)
+		c.idleListOf(it).Remove(it.idle)
 		it.idle = nil
 	}
 	c.markRead(it)
@@ -138,14 +180,20 @@ func (c *cache) markRead(it *item) {
 func (c *cache) add(k key, size int64) *item {
 	it := &item{key: k, size: size, loaded: make(chan struct{}), users: 1}
 	for c.used > 0 && c.used+it.cost() > c.limit {
-		oldest := c.idle.Front()
+		oldest := c.victim()
 		if oldest == nil {
 			return nil
 		}
-		c.drop(oldest.Value.(*item))
+		c.drop(oldest)
 	}
 	c.items[k] = it
 	c.used += it.cost()
+	switch k.chunk {
+	case wholeItem:
+		c.whole += it.cost()
+	case spanItem:
+		c.spans[k.name] = append(c.spans[k.name], k.span)
+	}
 	return it
 }
 
@@ -154,14 +202,14 @@ func (c *cache) add(k key, size int64) *item {
 func (c *cache) reserve(name string, from, to, segmentBytes int64) (run []*item) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for from < to && c.items[key{name, from}] != nil {
+	for from < to && c.items[key{name: name, chunk: from}] != nil {
 		from++
 	}
 	if c.unread+(to-from)*chunkBytes > c.limit/2 {
 		return nil
 	}
-	for n := from; n < to && n*chunkBytes < segmentBytes && c.items[key{name, n}] == nil; n++ {
-		it := c.add(key{name, n}, chunkSize(n, segmentBytes))
+	for n := from; n < to && n*chunkBytes < segmentBytes && c.items[key{name: name, chunk: n}] == nil; n++ {
+		it := c.add(key{name: name, chunk: n}, chunkSize(n, segmentBytes))
 		if it == nil {
 			break
 		}
@@ -195,7 +243,7 @@ func (c *cache) releaseLocked(it *item) {
 		return
 	}
 	if c.items[it.key] == it {
-		it.idle = c.idle.PushBack(it)
+		it.idle = c.idleListOf(it).PushBack(it)
 	} else {
 		c.used -= it.cost()
 		c.recycle(it)
@@ -235,8 +283,21 @@ func (c *cache) recycle(it *item) {
 func (c *cache) drop(it *item) {
 	if c.items[it.key] == it {
 		c.use(it)
-		delete(c.items, it.key)
+		c.unlist(it)
 		c.releaseLocked(it)
+	}
+}
+
+func (c *cache) unlist(it *item) {
+	delete(c.items, it.key)
+	switch it.chunk {
+	case wholeItem:
+		c.whole -= it.cost()
+	case spanItem:
+		c.spans[it.name] = slices.DeleteFunc(c.spans[it.name], func(s partition.RemoteSpan) bool { return s == it.span })
+		if len(c.spans[it.name]) == 0 {
+			delete(c.spans, it.name)
+		}
 	}
 }
 

@@ -159,7 +159,12 @@ func (s *Service) loadChunks(run ...*item) {
 		return
 	}
 	first, last := run[0], run[len(run)-1]
-	d := s.download(first.name, first.chunk*chunkBytes, last.chunk*chunkBytes+last.size)
+	s.loadRange(run, first.chunk*chunkBytes, last.chunk*chunkBytes+last.size)
+}
+
+// loadRange downloads the bytes between two positions into items, one after the other.
+func (s *Service) loadRange(run []*item, pos, end int64) {
+	d := s.download(run[0].name, pos, end)
 	s.load(run, func(it *item) error {
 		if it.pooled() {
 			it.data = chunkBuffers.Get().(*[chunkBytes]byte)[:it.size]
@@ -178,6 +183,7 @@ type chunkReader struct {
 	size int64
 	// runsLeft is the part of the latest read-ahead that lies beyond the segment.
 	runsLeft int
+	others   int64 // the partitions with which it shares the cache
 }
 
 func (r *chunkReader) ReadAt(p []byte, pos int64) (n int, err error) {
@@ -210,7 +216,8 @@ func (r *chunkReader) chunkAt(pos int64) (*item, error) {
 	}
 	chunk := pos / chunkBytes
 	if pos%chunkBytes == 0 && chunk > 0 { // a lookup rarely crosses into the next chunk; a consumer always does
-		r.runsLeft = r.s.loadRuns(r.name, r.size, chunk, 1+runsAhead)
+		r.runsLeft = r.s.loadRuns(r.name, r.size, chunk, r.runChunks(), 1+runsAhead)
 	}
-	return r.s.cache.get(r.ctx, key{r.name, chunk}, chunkSize(chunk, r.size), func(it *item) { r.s.loadChunks(it) })
+	k := key{name: r.name, chunk: chunk}
+	return r.s.cache.get(r.ctx, k, chunkSize(chunk, r.size), func(it *item) { r.s.loadChunks(it) })
 }

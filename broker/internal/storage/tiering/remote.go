@@ -109,7 +109,8 @@ func (r remote) ReadKeyFile(ctx context.Context, name string, limit int64) ([]by
 
 // whole returns an index or a page. Their memory is not reused, so the caller need not hold the item.
 func (r remote) whole(ctx context.Context, name string, size int64, fill func(*item) error) (*item, error) {
-	it, err := r.s.cache.get(ctx, key{name, wholeItem}, size, func(it *item) { r.s.load([]*item{it}, fill, func() {}) })
+	k := key{name: name, chunk: wholeItem}
+	it, err := r.s.cache.get(ctx, k, size, func(it *item) { r.s.load([]*item{it}, fill, func() {}) })
 	if err == nil {
 		r.s.cache.release(it)
 	}

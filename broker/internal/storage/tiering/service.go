@@ -76,7 +76,8 @@ type Service struct {
 func New(cfg Config) *Service {
 	cfg.Every, cfg.Grace = cmp.Or(cfg.Every, time.Second), cmp.Or(cfg.Grace, 5*time.Minute)
 	s := &Service{
-		cfg: cfg, cache: cache{limit: cmp.Or(cfg.CacheBytes, defaultCacheBytes), items: map[key]*item{}},
+		cfg: cfg, cache: cache{limit: cmp.Or(cfg.CacheBytes, defaultCacheBytes), items: map[key]*item{},
+			spans: map[string][]partition.RemoteSpan{}},
 		uploads: semaphore.NewWeighted(uploadsMax), sweeps: semaphore.NewWeighted(sweepsMax),
 		lookAheads: semaphore.NewWeighted(lookAheadsMax),
 		workers:    map[*partition.Replica]*worker{}, unreadable: map[partitionID]problem{},

@@ -103,16 +103,36 @@ func readOn(t *testing.T, r *partition.Replica, next *record.Offset, maxBytes in
 	return int64(res.Bytes)
 }
 
+// These readers use one batch of each read, as a client with a small limit does.
+func TestCrowdedReadersShareWhatFitsInTheCache(t *testing.T) {
+	store := &countingStore{Store: objectstore.NewMemory(1)}
+	replicas := tieredPartitions(t, store, 5, 53, 100_000)
+	store.requested.Store(0)
+	for range 2 {
+		for offset := range record.Offset(10) {
+			for _, r := range replicas {
+				readOn(t, r, new(offset), chunkBytes)
+			}
+		}
+	}
+	if requested := store.requested.Load(); requested > 3*5*chunkBytes {
+		t.Errorf("%d bytes were downloaded for 1 MB of each partition", requested)
+	}
+}
+
 func TestReadAheadReturnsWhenOtherReadersHaveLeft(t *testing.T) {
-	s := newService(t, Config{})
-	for i := range int32(100) {
-		s.readers.note(partitionID{number: i})
+	var r readers
+	var others int64
+	for i := range int32(1000) {
+		others = r.note(partitionID{number: i % 100})
 	}
-	crowded := s.runChunks()
-	for range recentReads {
-		s.readers.note(partitionID{})
+	if others != 99 {
+		t.Errorf("a partition shares the cache with %d of 99 others", others)
 	}
-	if alone := s.runChunks(); crowded != 0 || alone != runChunksMax {
-		t.Errorf("runs have %d chunks among 100 partitions, and then %d", crowded, alone)
+	for range ownReads + 1 {
+		others = r.note(partitionID{})
+	}
+	if others != 0 {
+		t.Errorf("a partition that is read alone shares the cache with %d others", others)
 	}
 }
