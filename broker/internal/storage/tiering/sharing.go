@@ -12,7 +12,7 @@ import (
 // been downloaded in vain, so each partition uses only its share:
 //
 //  1. With a large share, it reads ahead in runs of several chunks (ahead.go). The runs shrink with the share.
-//  2. With less than runsShare chunks, it keeps only the chunks that it is reading.
+//  2. With less than aheadShare chunks, it keeps only the chunks that it is reading.
 //  3. With too little for those, each read downloads just its own bytes: a span. So many partitions are read side by
 //     side that their requests overlap without read-ahead. Spans are cached too, for readers that use only a part of a
 //     read, and for other readers of the same data.
@@ -21,7 +21,8 @@ const (
 	// A partition shares the cache with those that were read during its last ownReads reads, within recentReads in all.
 	ownReads, recentReads = 4, 256
 	// runsShare is the runs that a share must hold: those that are read ahead, and as many that have been read since.
-	runsShare = 2 * (runsAhead + 2)
+	// With aheadShare chunks, runs of one chunk still fit.
+	runsShare, aheadShare = 2 * (runsAhead + 2), 2 * (runsAhead + 1)
 )
 
 // readers has the partitions of the recent reads.
@@ -54,11 +55,11 @@ func (r *readers) note(id partitionID) (others int64) {
 
 // runChunks is the number of chunks in a run, or 0 if there is no room to read ahead.
 func (r *chunkReader) runChunks() int64 {
-	chunks := min(r.s.cache.limit/(r.others+1)/chunkBytes/runsShare, runChunksMax)
-	if r.others == 0 {
-		return max(chunks, 1)
+	share := r.s.cache.limit / (r.others + 1) / chunkBytes
+	if r.others > 0 && share < aheadShare {
+		return 0
 	}
-	return chunks
+	return min(max(share/runsShare, 1), runChunksMax)
 }
 
 var _ partition.RemoteSpans = (*objectReader)(nil)
