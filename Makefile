@@ -219,6 +219,8 @@ ordinary: build bin/soak ## Check that well-behaved applications come through ev
 	@./scripts/conformance/kafka/setup java-driver python
 	@test -x bin/ordinary-python/bin/pip || python3 -m venv bin/ordinary-python
 	@bin/ordinary-python/bin/pip install --quiet --disable-pip-version-check --requirement scripts/chaos/soak/programs/requirements.txt
+	@test -d bin/jms-jars || mvn -q -B -f scripts/conformance/jms/pom.xml dependency:copy-dependencies \
+		-DoutputDirectory='$(CURDIR)/bin/jms-jars'
 	@$(if $(FROM),from=$$(GO='$(GO)' ./scripts/verify/release-binary '$(FROM)') && $(ORDINARY) -from "$$from",$(ORDINARY))
 
 ordinary-short: build bin/soak ## Run the part of ordinary that CI runs, in under two minutes (needs Python)

@@ -126,8 +126,10 @@ func (p *program) readOutput(output io.Reader, handle func(line string)) {
 	}
 }
 
-// loggedDisconnection matches what librdkafka, worker.py and the Java client log when they lose a connection.
-var loggedDisconnection = regexp.MustCompile(`Disconnected.*|Node \S+ disconnected`)
+// loggedDisconnection matches what librdkafka, our programs, Kafka's Java client and Pulsar's client log when they lose
+// a connection. Pulsar's client logs each attempt to reconnect, and only the first has a delay of at most 0.1 s.
+var loggedDisconnection = regexp.MustCompile(
+	`Disconnected.*|Node \S+ disconnected|Schedule reconnection in 0(\.0\d*|\.1)? s`)
 
 // readClientLog returns the last lines. A client logs what it handles by itself, so only disconnections count.
 func (w *workload) readClientLog(log io.Reader) string {

@@ -40,9 +40,9 @@ type driver struct {
 // sender returns when each message is acknowledged or has failed.
 type sender func([]outgoing) error
 
-// In the drivers of other languages, only the readers are programs. A Go client of the same protocol writes.
+// The drivers of other languages are programs. Those of Kafka and pika only read, while a Go client writes.
 var drivers = []*driver{&goDriver, &franzDriver, &javaDriver, &librdkafkaDriver, &amqpDriver, &pikaDriver, &mqttDriver,
-	&sqsDriver, &pubSubDriver, &kinesisDriver}
+	&sqsDriver, &pubSubDriver, &kinesisDriver, &amqp10Driver, &activeMQDriver, &stompDriver, &pulsarDriver}
 
 func (d *driver) partitions() int32 {
 	if d.kafkaLog {

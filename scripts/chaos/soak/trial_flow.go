@@ -107,6 +107,8 @@ type flow struct {
 	worked   []sync.Once // by reader
 	// due is the number of messages in the history and the burst, or -1 until the burst is over.
 	due atomic.Int64
+	// writer is nil unless a program writes, and has started. Only one goroutine writes at a time.
+	writer *writerProgram
 
 	mu            sync.Mutex // also guards the times of the inboxes
 	sentAt        map[string]time.Time

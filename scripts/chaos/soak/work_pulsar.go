@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -35,8 +36,16 @@ func pulsarDeduplication(ctx context.Context, w *workload) error {
 }
 
 func (w *workload) enableDeduplication(ctx context.Context) error {
-	url := "https://" + w.pulsarAdmin.Addr() + "/admin/v2/persistent/public/default/pulses/deduplicationEnabled"
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader("true"))
+	return w.administerPulsar(ctx, http.MethodPost, "pulses/deduplicationEnabled", "true")
+}
+
+// errPulsarConflict is the admin API's answer to the creation of something that exists.
+var errPulsarConflict = errors.New("409 Conflict")
+
+// administerPulsar sends a request to the admin API. The path begins with a topic of the default namespace.
+func (w *workload) administerPulsar(ctx context.Context, method, path, body string) error {
+	url := w.scheme("http") + w.pulsarAdmin.Addr() + "/admin/v2/persistent/public/default/" + path
+	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	if err != nil {
 		return err
 	}
@@ -47,8 +56,11 @@ func (w *workload) enableDeduplication(ctx context.Context) error {
 		return err
 	}
 	defer resp.Body.Close()
+	if resp.StatusCode == http.StatusConflict {
+		return fmt.Errorf("%s %s: %w", method, path, errPulsarConflict)
+	}
 	if resp.StatusCode >= http.StatusMultipleChoices {
-		return fmt.Errorf("enabling deduplication: %s", resp.Status)
+		return fmt.Errorf("%s %s: %s", method, path, resp.Status)
 	}
 	return nil
 }
