@@ -27,6 +27,9 @@ const (
 type cluster struct {
 	credentials
 	binary      string
+	release     string         // the binary of -from
+	restoreFrom string         // the backup from which the brokers start, if any
+	other       *cluster       // of a trial with two clusters; they share the credentials and the object store
 	enduring    bool           // this is the endurance run
 	ordinary    bool           // this is the ordinary run
 	short       bool           // this is its short form
@@ -68,15 +71,14 @@ type cluster struct {
 }
 
 func newCluster(o options, fail func(error)) (_ *cluster, err error) {
-	binary, limited := o.binary, o.noisy
-	c := &cluster{binary: binary, enduring: o.endurance, ordinary: o.ordinary, short: o.short, fail: fail,
-		members: []int{0, 1, 2}, memoryLimit: ordinaryMemoryLimit}
+	c := &cluster{binary: o.binary, release: o.from, enduring: o.endurance, ordinary: o.ordinary, short: o.short,
+		fail: fail, members: []int{0, 1, 2}, memoryLimit: ordinaryMemoryLimit}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, c.close())
 		}
 	}()
-	if err := c.issueCertificates(binary); err != nil {
+	if err := c.issueCertificates(c.binary); err != nil {
 		return nil, err
 	}
 	if o.trial {
@@ -91,8 +93,14 @@ func newCluster(o options, fail func(error)) (_ *cluster, err error) {
 	if c.objectDir, err = os.MkdirTemp("", "flotilla-soak-objects-"); err != nil {
 		return nil, err
 	}
+	return c, c.layOut(o)
+}
+
+// layOut gives the brokers their addresses, directories and command lines, and creates the balancers and the client.
+func (c *cluster) layOut(o options) (err error) {
+	limited := o.noisy
 	if c.ports, err = ports.Reserve(14 * brokersMax); err != nil {
-		return nil, err
+		return err
 	}
 	if limited {
 		c.cgroups = newCgroups(o.cgroup)
@@ -102,7 +110,7 @@ func newCluster(o options, fail func(error)) (_ *cluster, err error) {
 	if netns.Entered() {
 		c.net, err = netns.New(brokersMax)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		listeners, hosts = isolatedListeners(len(listeners)), c.isolatedHosts
 	}
@@ -110,54 +118,54 @@ func newCluster(o options, fail func(error)) (_ *cluster, err error) {
 	c.healthAddrs = listeners[2*brokersMax : 3*brokersMax]
 	amqp, web := listeners[3*brokersMax:4*brokersMax], listeners[4*brokersMax:5*brokersMax]
 	if c.web, err = procs.NewBalancer(web); err != nil {
-		return nil, err
+		return err
 	}
 	registry, mqtt := listeners[5*brokersMax:6*brokersMax], listeners[6*brokersMax:7*brokersMax]
 	if c.mqtt, err = procs.NewBalancer(mqtt); err != nil {
-		return nil, err
+		return err
 	}
 	openwire := listeners[8*brokersMax : 9*brokersMax]
 	if c.openwire, err = procs.NewBalancer(openwire); err != nil {
-		return nil, err
+		return err
 	}
 	pulsar, pulsarAdmin := listeners[10*brokersMax:11*brokersMax], listeners[11*brokersMax:12*brokersMax]
 	if c.pulsar, err = procs.NewBalancer(pulsar); err != nil {
-		return nil, err
+		return err
 	}
 	if c.pulsarAdmin, err = procs.NewBalancer(pulsarAdmin); err != nil {
-		return nil, err
+		return err
 	}
 	kinesis := listeners[9*brokersMax : 10*brokersMax]
 	if c.kinesis, err = procs.NewBalancer(kinesis); err != nil {
-		return nil, err
+		return err
 	}
 	iceberg := listeners[13*brokersMax:]
 	c.iceberg, err = procs.NewBalancer(iceberg)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	stomp := listeners[7*brokersMax : 8*brokersMax]
 	if c.stomp, err = procs.NewBalancer(stomp); err != nil {
-		return nil, err
+		return err
 	}
 	if c.registry, err = procs.NewBalancer(registry); err != nil {
-		return nil, err
+		return err
 	}
 	if c.amqp, err = procs.NewBalancer(amqp); err != nil {
-		return nil, err
+		return err
 	}
 	if c.sqs, err = procs.NewBalancer(sqs); err != nil {
-		return nil, err
+		return err
 	}
 	if c.pubsub, err = procs.NewBalancer(pubsub); err != nil {
-		return nil, err
+		return err
 	}
 	c.addrs = map[string][]string{"sqs": sqs, "pubsub": pubsub, "amqp": amqp, "http": web, "registry": registry,
 		"mqtt": mqtt, "stomp": stomp, "openwire": openwire, "pulsar": pulsar, "pulsar-http": pulsarAdmin,
 		"kinesis": kinesis, "health": c.healthAddrs, "iceberg": iceberg,
 		"rabbitmq-http": listeners[12*brokersMax : 13*brokersMax]}
 	c.procs, err = procs.NewCluster(procs.Config{
-		Binary: binary, Brokers: brokersMax, Expect: replicas, Kafka: true, Metrics: limited || c.enduring || c.ordinary,
+		Binary: c.binary, Brokers: brokersMax, Expect: replicas, Kafka: true, Metrics: limited || c.enduring || c.ordinary,
 		Hosts: hosts, Extra: c.brokerFlags(),
 		Wrap: func(i int, argv []string) []string {
 			for name, addrs := range c.addrs {
@@ -167,7 +175,7 @@ func newCluster(o options, fail func(error)) (_ *cluster, err error) {
 				argv = c.cgroups.wrap(i, append(argv, fmt.Sprint("--memory-limit=", noisyMemoryLimit)))
 			}
 			if c.trial != nil {
-				argv = c.trialCommand(i, argv, o.from)
+				argv = c.trialCommand(i, argv)
 			} else if c.ordinary {
 				argv = append(argv, fmt.Sprint("--memory-limit=", c.memoryLimit))
 			}
@@ -186,7 +194,7 @@ func newCluster(o options, fail func(error)) (_ *cluster, err error) {
 		},
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	var login []client.Option
 	if !c.unsecured() {
@@ -194,13 +202,13 @@ func newCluster(o options, fail func(error)) (_ *cluster, err error) {
 	}
 	c.client, err = client.New(c.procs.Addrs(), login...)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	c.admin = c.client.Admin()
 	if c.trial != nil && c.trial.volume {
 		err = c.mountVolumes()
 	}
-	return c, err
+	return err
 }
 
 // unsecured reports whether the cluster has neither TLS nor logins.
@@ -231,6 +239,14 @@ func (c *cluster) balancers() []*procs.Balancer {
 func (c *cluster) timed() bool { return c.ordinary || c.net != nil }
 
 func (c *cluster) close() (err error) {
+	if c.other != nil {
+		err = c.other.closeBrokers()
+	}
+	return errors.Join(err, c.closeBrokers(), os.RemoveAll(c.certDir), os.RemoveAll(c.objectDir))
+}
+
+// closeBrokers undoes layOut.
+func (c *cluster) closeBrokers() (err error) {
 	if c.client != nil {
 		err = c.client.Close()
 	}
@@ -256,7 +272,7 @@ func (c *cluster) close() (err error) {
 		c.net.Close()
 	}
 	c.ports.Release()
-	return errors.Join(err, c.cgroups.remove(), os.RemoveAll(c.certDir), os.RemoveAll(c.objectDir))
+	return errors.Join(err, c.cgroups.remove())
 }
 
 // bootstrap starts the cluster. It shortens sessions and locks so that clients recover from a step within seconds.

@@ -62,12 +62,20 @@ func (c *cluster) createAppUser(ctx context.Context) error {
 		}
 		return err
 	})
+	if err != nil {
+		return err
+	}
+	return c.awaitAppUser(ctx)
+}
+
+// awaitAppUser returns when the user can log in to all brokers.
+func (c *cluster) awaitAppUser(ctx context.Context) error {
 	for _, i := range c.members {
-		if err == nil {
-			err = eventually(ctx, func(ctx context.Context) error { return c.kafkaLogin(ctx, appUser, i) })
+		if err := eventually(ctx, func(ctx context.Context) error { return c.kafkaLogin(ctx, appUser, i) }); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 func appACL(resource, name, operation string) client.ACL {

@@ -71,6 +71,26 @@ func (l *ledger) next(key string, delay time.Duration) (body string, acknowledge
 	}
 }
 
+func (l *ledger) length() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.messages)
+}
+
+// mark returns a function that forgets all later acknowledgements, so that readers may miss those messages.
+func (l *ledger) mark() (rewind func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	marked := slices.Clone(l.messages)
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		for n := range l.messages {
+			l.messages[n].acked = n < len(marked) && marked[n].acked
+		}
+	}
+}
+
 // reader adds a reader that must receive new messages after every step, and all messages in the end.
 func (l *ledger) reader(name string, guarantees ...guarantee) *reader {
 	r := l.replay(name, guarantees...)

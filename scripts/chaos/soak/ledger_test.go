@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -47,6 +48,23 @@ func TestLedger(t *testing.T) {
 				t.Errorf("%s: got %v, want %q", tc.deliveries, got, tc.want)
 			}
 		})
+	}
+}
+
+func TestRewindKeepsOnlyEarlierAcknowledgements(t *testing.T) {
+	l := newWorkload(t.Context(), "test", &cluster{}, 1).untimedLedger()
+	_, before := l.next("", 0)
+	_, inFlight := l.next("", 0)
+	before()
+	rewind := l.mark()
+	inFlight()
+	_, after := l.next("", 0)
+	after()
+	rewind()
+	_, restored := l.next("", 0)
+	restored()
+	if got, want := l.reader("reader").missing(), []int{0, 3}; !slices.Equal(got, want) {
+		t.Errorf("the reader must receive %v, want %v", got, want)
 	}
 }
 

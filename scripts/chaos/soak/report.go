@@ -71,6 +71,18 @@ func (c *cluster) saveLogs(dir string) error {
 
 // eachLog calls f with the log of each broker that was ever started.
 func (c *cluster) eachLog(f func(name string, log []byte) error) error {
+	errs := []error{c.eachOwnLog(f)}
+	if c.other != nil && c.other.procs != nil {
+		errs = append(errs, c.other.eachOwnLog(func(name string, log []byte) error { return f("other-"+name, log) }))
+	}
+	if c.remote != nil {
+		log, err := os.ReadFile(c.remote.LogFile(0))
+		errs = append(errs, err, f("remote.log", log))
+	}
+	return errors.Join(errs...)
+}
+
+func (c *cluster) eachOwnLog(f func(name string, log []byte) error) error {
 	var errs []error
 	for i := range brokersMax {
 		log, err := os.ReadFile(c.procs.LogFile(i))
@@ -79,10 +91,6 @@ func (c *cluster) eachLog(f func(name string, log []byte) error) error {
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			errs = append(errs, err)
 		}
-	}
-	if c.remote != nil {
-		log, err := os.ReadFile(c.remote.LogFile(0))
-		errs = append(errs, err, f("remote.log", log))
 	}
 	return errors.Join(errs...)
 }

@@ -28,6 +28,7 @@ type soak struct {
 	*cluster
 	rng       *rand.Rand
 	workloads []*workload
+	flows     []*flow // of a trial, with the application last
 	began     time.Time
 	outcome   outcome // of an ordinary run that has reached its end
 }

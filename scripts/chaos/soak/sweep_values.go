@@ -4,6 +4,7 @@ package main
 // in sensible what it cannot be combined with.
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -20,6 +21,7 @@ type trial struct {
 	memoryLimit        int64    // 0: none
 	volume, tls, mixed bool
 	events             []event // one of them is drawn from the seed
+	moves              bool    // the event moves the applications to a second cluster
 	seed               uint64
 }
 
@@ -116,6 +118,8 @@ var dimensions = []dimension{
 		eventValue("restart", "rolling-restart|broker-down|deployment|crash", nil),
 		eventValue("network", "network-.*|link-.*|packet-.*", needRoot("ip", "tc")),
 		eventValue("stall", "disk-.*|cpu-.*", needRoot("ip", "strace")),
+		moveValue("restore", (*soak).restore),
+		moveValue("switchover", (*soak).switchOver),
 	}},
 }
 
@@ -171,6 +175,11 @@ func neighbourValue(name string, neighbour traffic) value {
 func eventValue(name, pattern string, needs func() error) value {
 	events := slices.DeleteFunc(slices.Clone(schedule), func(e event) bool { return !matchesName(pattern, e.name) })
 	return value{name, func(t *trial) { t.events = events }, needs}
+}
+
+// moveValue stands for an event of trial_moves.go. The schedule lacks those, because they stop the applications.
+func moveValue(name string, play func(*soak, context.Context) error) value {
+	return value{name: name, set: func(t *trial) { t.events, t.moves = []event{{name: name, play: play}}, true }}
 }
 
 func describeDimensions() string {

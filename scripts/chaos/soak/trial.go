@@ -42,12 +42,15 @@ func runTrial(ctx context.Context, o options) error {
 }
 
 // trialCommand adapts a broker's command line. In a mixed cluster, the seed chooses the broker that runs the release.
-func (c *cluster) trialCommand(broker int, argv []string, release string) []string {
+func (c *cluster) trialCommand(broker int, argv []string) []string {
 	if c.trial.mixed && uint64(broker) == c.trial.seed%replicas {
-		argv[0] = release
+		argv[0] = c.release
 	}
-	if c.trial.shape == &tieredLog {
+	if c.trial.shape == &tieredLog || c.trial.moves {
 		argv = append(argv, "--object-store=file://"+c.objectDir)
+	}
+	if c.restoreFrom != "" {
+		argv = append(argv, "--restore-from="+c.restoreFrom)
 	}
 	return append(argv, fmt.Sprint("--memory-limit=", c.trial.memoryLimit))
 }
@@ -58,6 +61,7 @@ func (s *soak) playTrial(ctx context.Context) error {
 	if s.trial.neighbour != nil {
 		flows = []*flow{s.newFlow(ctx, "neighbour", *s.trial.neighbour), own}
 	}
+	s.flows = flows
 	if err := s.prepareTrial(ctx, flows); err != nil {
 		return fmt.Errorf("preparing: %w", err)
 	}
@@ -145,15 +149,14 @@ func awaitStart(ctx context.Context) error {
 // runFlows returns the completion time of the last flow, which is the application. Messages that have not arrived when
 // patience runs out are no error here: they count as losses.
 func (s *soak) runFlows(ctx context.Context, flows []*flow) (time.Duration, error) {
-	var own *flow
+	own := flows[len(flows)-1]
 	completion := make(chan time.Duration, 1)
-	for i, f := range flows {
+	for _, f := range flows {
 		s.logf("starting the %s", f.name)
 		if err := f.start(); err != nil {
 			return 0, fmt.Errorf("%s: %w", f.name, err)
 		}
-		if i == len(flows)-1 {
-			own = f
+		if f == own && !s.trial.moves {
 			f.wg.Go(func() { completion <- f.awaitCompletion() })
 		}
 		if err := measure.Pause(ctx, headStart); err != nil {
@@ -165,6 +168,9 @@ func (s *soak) runFlows(ctx context.Context, flows []*flow) (time.Duration, erro
 		if err := e.play(s, ctx); err != nil {
 			return 0, fmt.Errorf("%s: %w", e.name, err)
 		}
+	}
+	if s.trial.moves { // the time counts from the start on the new cluster
+		completion <- own.awaitCompletion()
 	}
 	took := <-completion
 	if err := measure.Pause(ctx, trialTimeMin-time.Since(own.began)); err != nil {

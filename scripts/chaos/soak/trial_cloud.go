@@ -220,10 +220,14 @@ func (f *flow) readKinesis() error {
 	const idlePause = 200 * time.Millisecond
 	for reader := range f.traffic.readers {
 		api := newKinesisClient(f.workload)
+		from := &kinesis.GetShardIteratorInput{StreamName: &f.name, ShardId: new("shardId-000000000000"),
+			ShardIteratorType: kinesistypes.ShardIteratorTypeTrimHorizon, StartingSequenceNumber: f.checkpoints[reader]}
+		if f.checkpoints[reader] != nil {
+			from.ShardIteratorType = kinesistypes.ShardIteratorTypeAfterSequenceNumber
+		}
 		var start *kinesis.GetShardIteratorOutput
 		err := eventually(f.ctx, func(ctx context.Context) (err error) {
-			start, err = api.GetShardIterator(ctx, &kinesis.GetShardIteratorInput{StreamName: &f.name,
-				ShardId: new("shardId-000000000000"), ShardIteratorType: kinesistypes.ShardIteratorTypeTrimHorizon})
+			start, err = api.GetShardIterator(ctx, from)
 			return err
 		})
 		if err != nil {
@@ -241,6 +245,7 @@ func (f *flow) readKinesis() error {
 			in.ShardIterator = out.NextShardIterator
 			for _, r := range out.Records {
 				f.deliver(reader, r.Data, *r.SequenceNumber)
+				f.checkpoints[reader] = r.SequenceNumber
 			}
 			if len(out.Records) == 0 {
 				return measure.Pause(f.ctx, idlePause)

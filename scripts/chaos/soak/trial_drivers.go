@@ -97,7 +97,7 @@ func (f *flow) deployProgram(argv []string) error {
 		}
 		counts := []string{fmt.Sprint(f.traffic.readers), fmt.Sprint(task.Seconds())}
 		running, err = f.startProgram(append(argv, counts...), f.handleLine)
-		return func() {}, err
+		return running.stop, err
 	})
 }
 

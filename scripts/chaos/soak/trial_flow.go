@@ -105,7 +105,9 @@ type flow struct {
 	tasks    context.Context
 	endTasks context.CancelFunc
 	worked   []sync.Once // by reader
-	// due is the number of messages in the history and the burst, or -1 until the burst is over.
+	// checkpoints has the last sequence number of each Kinesis reader, or nil. The broker keeps no position for them.
+	checkpoints []*string
+	// due is the number of messages up to the end of the burst, or -1 until the burst is over.
 	due atomic.Int64
 	// writer is nil unless a program writes, and has started. Only one goroutine writes at a time.
 	writer *writerProgram
@@ -125,7 +127,7 @@ func (s *soak) newFlow(ctx context.Context, name string, t traffic) *flow {
 	w := newWorkload(ctx, name, s.cluster, s.trial.seed)
 	s.workloads = append(s.workloads, w)
 	f := &flow{workload: w, traffic: t, ledger: w.untimedLedger(), worked: make([]sync.Once, t.readers),
-		sentAt: map[string]time.Time{}}
+		checkpoints: make([]*string, t.readers), sentAt: map[string]time.Time{}}
 	f.tasks, f.endTasks = context.WithCancel(w.ctx)
 	f.due.Store(-1)
 	for i := range t.readers {
@@ -209,16 +211,22 @@ func (f *flow) start() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.began = time.Now()
+	f.startWriter()
+	return nil
+}
+
+// startWriter writes what is left of the burst and of the paced messages.
+func (f *flow) startWriter() {
 	f.once(func() error {
-		f.write(f.burstLength(), f.size, 0, f.nextMessage)
-		f.due.Store(int64(f.history() + f.burstLength()))
-		f.write(f.pacedLength(), f.size, f.pause, f.nextMessage)
+		burstEnd := f.history() + f.burstLength()
+		f.write(burstEnd-f.ledger.length(), f.size, 0, f.nextMessage)
+		f.due.Store(int64(f.ledger.length()))
+		f.write(burstEnd+f.pacedLength()-f.ledger.length(), f.size, f.pause, f.nextMessage)
 		for f.ledger.acked.Load() == 0 && f.tasks.Err() == nil { // an event has failed them all
 			f.write(1, f.size, f.pause, f.nextMessage)
 		}
 		return nil
 	})
-	return nil
 }
 
 // deliver checks a delivery to a reader. The ID names the stored copy, and may be empty.

@@ -194,6 +194,16 @@ func (w *workload) finish(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := w.stopClients(ctx); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	return w.verify(ctx)
+}
+
+// stopClients ends the workload, and waits for its goroutines.
+func (w *workload) stopClients(ctx context.Context) error {
 	w.cancel()
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -204,7 +214,7 @@ func (w *workload) finish(ctx context.Context) error {
 	}()
 	select {
 	case <-stopped:
-		return w.verify(ctx)
+		return nil
 	case <-ctx.Done():
 		return errors.New("the clients did not stop")
 	}
