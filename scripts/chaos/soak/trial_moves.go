@@ -117,7 +117,8 @@ func eventuallyPatient(ctx context.Context, f func(context.Context) error) error
 func (s *soak) startOther(ctx context.Context, backup string) error {
 	s.logf("  starting the second cluster")
 	c := &cluster{credentials: s.credentials, objectDir: s.objectDir, binary: s.binary, release: s.release,
-		restoreFrom: backup, ordinary: true, short: true, trial: s.trial, fail: s.fail, members: slices.Clone(s.members)}
+		restoreFrom: backup, ordinary: true, short: true, trial: s.trial, fail: s.fail,
+		members: slices.Clone(s.members)}
 	s.other = c
 	if err := c.layOut(options{}); err != nil {
 		return err
@@ -140,7 +141,8 @@ func (c *cluster) mirrorAll(ctx context.Context, source *cluster) error {
 		Source: client.MirrorSource{Brokers: source.procs.KafkaAddrs()[:replicas]}}
 	if !c.unsecured() {
 		spec.Options.Users, spec.Source.TLS = true, true
-		files := map[string]*string{"ca.crt": &spec.Source.CA, "tls.crt": &spec.Source.Cert, "tls.key": &spec.Source.Key}
+		files := map[string]*string{"ca.crt": &spec.Source.CA, "tls.crt": &spec.Source.Cert,
+			"tls.key": &spec.Source.Key}
 		for name, field := range files {
 			pem, err := os.ReadFile(filepath.Join(c.tlsDir("client", "admin"), name))
 			if err != nil {

@@ -1,17 +1,20 @@
 """The stomp.py writer or readers of a trial. trial_programs.go describes the arguments and the output.
 
-The library does not reconnect, so each client does. A reader does not read its socket during a task.
+The library does not reconnect, so each client does.
 """
 
 import contextlib
 import itertools
 import os
+import queue
 import sys
 import threading
 
 import stomp
 
 RETRY_SECONDS = 0.25
+# With TLS, the library notices that a connection has ended only when it writes.
+HEARTBEATS_MS = (4000, 0)
 CONNECTION_ERRORS = (stomp.exception.StompException, OSError)
 
 stopping = threading.Event()
@@ -27,7 +30,8 @@ class Session(stomp.ConnectionListener):
     def __init__(self, broker: tuple[str, int], authority: str) -> None:
         self.ended = threading.Event()
         self.established = False
-        self.connection = stomp.Connection12([broker], reconnect_attempts_max=1, auto_decode=False)
+        self.connection = stomp.Connection12([broker], reconnect_attempts_max=1, auto_decode=False,
+                                             heartbeats=HEARTBEATS_MS)
         if authority:
             self.connection.set_ssl([broker], ca_certs=authority)
         self.connection.set_listener("", self)
@@ -86,27 +90,20 @@ class Writer(Session):
 
 
 class Reader(Session):
-    def __init__(self, broker: tuple[str, int], authority: str, reader: int, tasks: list[int]) -> None:
-        self.reader, self.tasks = reader, tasks
-        self.handling = threading.Lock()
+    """Leaves the messages to another thread. With TLS, the library's thread deadlocks if it sends many frames."""
+
+    def __init__(self, broker: tuple[str, int], authority: str) -> None:
+        self.messages: queue.SimpleQueue[stomp.utils.Frame] = queue.SimpleQueue()
         super().__init__(broker, authority)
 
     def on_message(self, frame: stomp.utils.Frame) -> None:
-        with self.handling:
-            if stopping.is_set():
-                return
-            say(f"received {self.reader} {frame.body[:20].split()[0].decode()}")
-            if self.tasks:
-                stopping.wait(self.tasks.pop())
-                say(f"worked {self.reader}")
-            with contextlib.suppress(*CONNECTION_ERRORS):  # on_disconnected reports it
-                self.connection.ack(frame.headers["ack"])
+        self.messages.put(frame)
 
 
-def sessions(create, brokers: list[tuple[str, int]], user: str, password: str):
+def sessions(kind: type[Session], brokers: list[tuple[str, int]], authority: str, user: str, password: str):
     """Yields a session with one broker after the other, and skips those that refuse."""
     for broker in itertools.cycle(brokers):
-        session = create(broker)
+        session = kind(broker, authority)
         try:
             session.connection.connect(user, password)
         except CONNECTION_ERRORS as error:
@@ -130,17 +127,22 @@ def write(writers, destination: str) -> None:
         writer.send(destination, number.decode(), body)
 
 
-def consume(readers, destination: str, prefetch: int) -> None:
-    for reader in readers:
+def consume(readers, destination: str, prefetch: int, reader: int, task_seconds: int) -> None:
+    for session in readers:
         with contextlib.suppress(*CONNECTION_ERRORS):  # on_disconnected reports it
-            reader.connection.subscribe(destination, "0", "client-individual", {"activemq.prefetchSize": prefetch})
-            while not reader.ended.wait(RETRY_SECONDS) and not stopping.is_set():
-                pass
-            if not reader.ended.is_set():
-                with reader.handling:  # the last acknowledgement goes first
-                    pass
-                reader.connection.disconnect(receipt="end")
-                reader.ended.wait()
+            session.connection.subscribe(destination, "0", "client-individual", {"activemq.prefetchSize": prefetch})
+            while not session.ended.is_set() and not stopping.is_set():
+                try:
+                    frame = session.messages.get(timeout=RETRY_SECONDS)
+                except queue.Empty:
+                    continue
+                say(f"received {reader} {frame.body[:20].split()[0].decode()}")
+                if task_seconds:
+                    stopping.wait(task_seconds)
+                    task_seconds = 0
+                    say(f"worked {reader}")
+                session.connection.ack(frame.headers["ack"])
+            session.connection.disconnect(receipt="end")
 
 
 def crash(failure: threading.ExceptHookArgs) -> None:
@@ -149,23 +151,18 @@ def crash(failure: threading.ExceptHookArgs) -> None:
 
 
 def main() -> None:
-    queue, addresses, authority, user, password, role, *counts = sys.argv[1:]
-    destination = f"/queue/{queue}"
+    name, addresses, authority, user, password, role, *counts = sys.argv[1:]
+    destination = f"/queue/{name}"
     brokers = [(host, int(port)) for host, port in (address.split(":") for address in addresses.split(","))]
     threading.excepthook = crash
     if role == "write":
-        write(sessions(lambda broker: Writer(broker, authority), brokers, user, password), destination)
+        write(sessions(Writer, brokers, authority, user, password), destination)
         return
     prefetch, readers, task_seconds = map(int, counts)
-
-    def run(reader: int) -> None:
-        tasks = [task_seconds] if task_seconds else []  # shared by the reader's sessions
-        create = lambda broker: Reader(broker, authority, reader, tasks)
-        consume(sessions(create, brokers, user, password), destination, prefetch)
-
     say("ready")
     for reader in range(readers):
-        threading.Thread(target=run, args=(reader,)).start()
+        connections = sessions(Reader, brokers, authority, user, password)
+        threading.Thread(target=consume, args=(connections, destination, prefetch, reader, task_seconds)).start()
     sys.stdin.read()
     stopping.set()
 
