@@ -20,12 +20,15 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/client"
+	"github.com/flotilla-log/flotilla/scripts/measure"
 )
 
 const (
 	standbyMirror = "standby"
 	// unreadMax bounds the messages that a flow stores in each cluster while its readers are stopped.
 	unreadMax = 100
+	// haltGrace lets the readers acknowledge what they hold, between the end of the tasks and that of the connections.
+	haltGrace = 2 * time.Second
 )
 
 // restore takes a backup, loses the cluster, and starts a new one from the backup. What was acknowledged after the
@@ -183,6 +186,7 @@ func (s *soak) stopReaders(ctx context.Context) error {
 }
 
 func (s *soak) stopFlows(ctx context.Context) error {
+	s.logf("  stopping the writers")
 	return s.eachFlow(func(f *flow) error { return f.halt(ctx) })
 }
 
@@ -230,6 +234,9 @@ func (f *flow) hasDelivered(context.Context) error {
 // Readers that start later have no task.
 func (f *flow) halt(ctx context.Context) error {
 	f.endTasks()
+	if err := measure.Pause(ctx, haltGrace); err != nil {
+		return err
+	}
 	for _, d := range f.deployments {
 		d.stop()
 	}
