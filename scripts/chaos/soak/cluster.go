@@ -165,8 +165,8 @@ func (c *cluster) layOut(o options) (err error) {
 		"kinesis": kinesis, "health": c.healthAddrs, "iceberg": iceberg,
 		"rabbitmq-http": listeners[12*brokersMax : 13*brokersMax]}
 	c.procs, err = procs.NewCluster(procs.Config{
-		Binary: c.binary, Brokers: brokersMax, Expect: replicas, Kafka: true, Metrics: limited || c.enduring || c.ordinary,
-		Hosts: hosts, Extra: c.brokerFlags(),
+		Binary: c.binary, Brokers: brokersMax, Expect: replicas, Kafka: true,
+		Metrics: limited || c.enduring || c.ordinary, Hosts: hosts, Extra: c.brokerFlags(),
 		Wrap: func(i int, argv []string) []string {
 			for name, addrs := range c.addrs {
 				argv = append(argv, "--"+name+"-addr", addrs[i])

@@ -71,7 +71,8 @@ func (c *cluster) createAppUser(ctx context.Context) error {
 // awaitAppUser returns when the user can log in to all brokers.
 func (c *cluster) awaitAppUser(ctx context.Context) error {
 	for _, i := range c.members {
-		if err := eventually(ctx, func(ctx context.Context) error { return c.kafkaLogin(ctx, appUser, i) }); err != nil {
+		err := eventually(ctx, func(ctx context.Context) error { return c.kafkaLogin(ctx, appUser, i) })
+		if err != nil {
 			return err
 		}
 	}
