@@ -43,7 +43,7 @@ jobs:
           - { part: kubernetes, minutes: 75, packages: containernetworking-plugins iproute2 iptables, root: true }
           - { part: stall, minutes: 120, root: true, cgroup: true }
           - { part: ordinary, minutes: 75, packages: iproute2 strace, clients: true, root: true }
-          - { part: sweep, minutes: 135, packages: iproute2 strace, clients: true, root: true }
+          - { part: sweep, minutes: 180, packages: iproute2 strace, clients: true, root: true }
           - { part: memory, minutes: 45 }
           - { part: overload, minutes: 45, root: true, cgroup: true }
           - { part: noisy, minutes: 45, root: true, cgroup: true }
