@@ -344,8 +344,10 @@ func (l *Log) locateIndex(i Index) (p place, indexed bool, err error) {
 	if seg.points != nil {
 		p.from = seg.points.byIndex(i)
 	}
-	// From a cursor before the index's point, the read would pass older frames, which may have left the page cache.
-	if c, ok := l.cursors.take(p, func(c point) bool { return c.shortlyBefore(i) && c.pos >= p.from.pos }); ok {
+	// From a cursor far before the index's point, the read would pass older frames, which may have left the page cache.
+	// A cursor within one chunk of that point is better, because its bytes have been read ahead.
+	earliest := int64(p.from.pos) - entryChunk
+	if c, ok := l.cursors.take(p, func(c point) bool { return c.shortlyBefore(i) && int64(c.pos) >= earliest }); ok {
 		p.from, p.known = c, true
 	}
 	return p, p.known || seg.points != nil, nil
