@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/positions"
+	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -17,6 +18,8 @@ import (
 
 // positionsMax bounds the positions of a partition, in bytes.
 const positionsMax = 64 << 20
+
+var _ positions.Log = (*partition.Replica)(nil)
 
 // dueLater is the Note of an extent.
 type dueLater struct {

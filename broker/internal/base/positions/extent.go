@@ -22,7 +22,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -31,8 +30,6 @@ type Log interface {
 	ScanAround(offset record.Offset, visit func(batch []byte, position int64)) bool
 	ReadPosition(offset record.Offset, position int64, b []byte) bool
 }
-
-var _ Log = (*partition.Replica)(nil)
 
 var (
 	// ErrUnlisted means that an Extent has no position for a record.
