@@ -104,7 +104,7 @@ func TestIdleCopierSleepsAndItsLagStaysCurrent(t *testing.T) {
 			return false
 		}
 	}
-	if !poll(0) || !poll(0) {
+	if first, second := poll(0), poll(0); !first || !second {
 		t.Error("a copier whose last append has not committed was not woken")
 	}
 	mirrorEnd = 5
