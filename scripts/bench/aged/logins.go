@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -61,17 +62,20 @@ func (t *trial) logins(ctx context.Context) error {
 	}
 	clients := t.scaled(tlsClients)
 	y := newTally(2 * clients)
-	var failures atomic.Int64
+	var timeouts, otherFailures atomic.Int64
 	connectAll := func(ctx context.Context, first int) {
 		for i := range clients {
 			go until(ctx, func() error {
 				err := t.login(ctx, y, userName(i))
-				if err != nil {
-					failures.Add(1)
-					return err
+				switch {
+				case err == nil:
+					y.add(first+i, noKey)
+				case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
+					timeouts.Add(1)
+				default:
+					otherFailures.Add(1)
 				}
-				y.add(first+i, noKey)
-				return nil
+				return err
 			})
 		}
 	}
@@ -81,7 +85,8 @@ func (t *trial) logins(ctx context.Context) error {
 	if err := t.timed("All clients log in", func() error { return y.await(ctx, clients) }); err != nil {
 		return err
 	}
-	t.note("Attempts that failed", float64(failures.Load()))
+	t.note("Attempts that timed out", float64(timeouts.Load()))
+	t.note("Attempts that failed otherwise", float64(otherFailures.Load()))
 	began := time.Now()
 	disconnect()
 	connectAll(ctx, clients)

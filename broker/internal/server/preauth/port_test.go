@@ -79,7 +79,7 @@ func serve(t *testing.T, warning *pool.Warning) (backlog, *Port) {
 			if c.login > 0 {
 				time.AfterFunc(c.login, func() {
 					c.loggedIn.Store(!c.closed.Load())
-					slot.Leave()
+					slot.LoggedIn()
 				})
 			}
 		}
@@ -135,6 +135,55 @@ func TestReconnectStormLosesNoConnection(t *testing.T) {
 		pass(20 * Grace * 3 / 4)
 		if _, loggedIn, closed := count(clients); loggedIn != len(clients) {
 			t.Errorf("%d have logged in, and %d were closed", loggedIn, closed)
+		}
+	})
+}
+
+// The broker hashes one password after the other, so that most logins take longer than Grace.
+func TestSlowLoginsLoseNoConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const hashing = 3 * Grace / ConnsPerPort
+		queue, _ := serve(t, nil)
+		var clients []*client
+		for i := range 20 * ConnsPerPort {
+			clients = append(clients, queue.connect(1, 1, true, time.Duration(min(i+1, ConnsPerPort))*hashing)...)
+		}
+		pass(time.Duration(len(clients)) * hashing)
+		if _, loggedIn, closed := count(clients); loggedIn != len(clients) {
+			t.Errorf("%d have logged in, and %d were closed", loggedIn, closed)
+		}
+	})
+}
+
+func TestLoginsProtectOthersOnlyUntilBusyGrace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		queue, _ := serve(t, nil)
+		stalled := queue.connect(ConnsPerPort-1, 1, true, 0)
+		honest := queue.connect(WaitingPerPort, 2, true, Grace/2)
+		pass(BusyGrace + Grace)
+		if _, _, closed := count(stalled); closed != len(stalled) {
+			t.Errorf("%d stalled connections were closed", closed)
+		}
+		if _, _, closed := count(honest); closed != 0 {
+			t.Errorf("%d honest clients were closed", closed)
+		}
+	})
+}
+
+// The logins of the honest clients must not let the flood keep its slots.
+func TestLastingFloodDelaysEachClientByOneGrace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const login, every = Grace / 40, Grace / 20
+		queue, _ := serve(t, nil)
+		var honest []*client
+		for i := range 300 {
+			queue.connect(ConnsPerPort/2, 1, true, 0)
+			honest = append(honest, queue.connect(1, 2, true, login)...)
+			pass(every)
+			due := honest[:max(0, i-int(Grace*5/4/every))]
+			if _, loggedIn, _ := count(due); loggedIn != len(due) {
+				t.Fatalf("%d of the first %d honest clients have logged in", loggedIn, len(due))
+			}
 		}
 	})
 }
