@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -20,7 +21,8 @@ import (
 const (
 	archive                        = "archive"
 	archivePartitions, objectsEach = 1000, 50
-	archivedBytes                  = 1000
+	// Two records do not fit into one segment.
+	segmentBytesOfArchive, archivedBytes = 64 << 10, 33 << 10
 )
 
 func (t *trial) storeDir() string { return filepath.Join(t.scratch, "store") }
@@ -36,7 +38,8 @@ func (t *trial) archived() int { return t.scaled(archivePartitions) * (objectsEa
 // fillArchive returns when all sealed segments are in the store.
 func (t *trial) fillArchive(ctx context.Context) error {
 	partitions := t.scaled(archivePartitions)
-	settings := map[string]string{"remote.storage.enable": "true", "segment.ms": "1", "local.retention.ms": "1"}
+	settings := map[string]string{"remote.storage.enable": "true", "local.retention.bytes": "0",
+		"segment.bytes": strconv.Itoa(segmentBytesOfArchive)}
 	if err := t.create(ctx, archive, partitions, settings); err != nil {
 		return err
 	}
