@@ -240,6 +240,7 @@ func (s *subscription) drain(q *items, owner *consumer, replay, head *window, pa
 // split replaces an item whose first record was compacted away by items for the records that are left.
 func (s *subscription) split(it *item, w *window) {
 	s.forget(it)
+	s.dropSummary(it.From) // it may list many more removed messages, and each would cost a read
 	from := it.From
 	for _, e := range w.after(from) {
 		if e.ID >= it.To {

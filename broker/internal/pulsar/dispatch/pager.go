@@ -12,7 +12,7 @@ import (
 
 // A scheduled message costs an item, and a gap among the acknowledged offsets. A subscription with too many of them
 // evicts the later ones to cursor.Pages, which are replicated with the acknowledgements. When a page is due, the
-// dispatcher reads it from the log again, and loads the due messages and a few of the next ones.
+// dispatcher scans it again, in its summary or in the log, and loads the due messages and a few of the next ones.
 //
 //  1. An unacknowledged message is either missing from acked, or is held by a page. One command replicates a page
 //     together with the acknowledged offsets of its span, so this also holds for a new leader.
@@ -36,14 +36,17 @@ type pager struct {
 	victims []record.Offset // the spans to evict, until keep delayed items are left
 	keep    int
 	triedMs int64 // when victims were chosen, until one was evicted; it delays the next attempt
+
+	summaries map[record.Offset]summary // by the start of their span
 }
 
 // scan collects the scheduled messages in a part of one span.
 type scan struct {
 	cursor.Range
-	at     record.Offset
-	found  []*item
-	evicts bool
+	at         record.Offset
+	found      []*item
+	evicts     bool
+	summarized bool // a summary had all of it
 }
 
 func newScan(r cursor.Range) *scan { return &scan{Range: r, at: r.From} }
@@ -66,6 +69,7 @@ func (s *subscription) collect(sc *scan, w *window) bool {
 
 // page evicts or loads at most one page. It returns where the log must be read for that, or -1.
 func (s *subscription) page(w *window, at moment) record.Offset {
+	s.shedSummaries()
 	p := &s.pager
 	if p.scan == nil && s.shared() && at.paging {
 		p.scan = s.nextEviction(at)
@@ -82,8 +86,10 @@ func (s *subscription) page(w *window, at moment) record.Offset {
 	switch {
 	case p.scan.evicts:
 		s.evict(p.scan, at.nowMs)
+		s.summarize(p.scan)
 	case s.shared():
 		s.load(p.scan)
+		s.summarize(p.scan)
 	default:
 		s.rewritePage(p.scan, never)
 	}
@@ -114,8 +120,9 @@ func (s *subscription) nextEviction(at moment) *scan {
 	if len(p.victims) == 0 {
 		return nil
 	}
-	sc := newScan(cursor.SpanOf(p.victims[0]))
-	sc.To, sc.evicts, p.victims = min(sc.To, at.end), true, p.victims[1:]
+	span := cursor.SpanOf(p.victims[0])
+	sc := s.resumeScan(cursor.Range{From: span.From, To: min(span.To, at.end)})
+	sc.evicts, p.victims = true, p.victims[1:]
 	return sc
 }
 
@@ -173,7 +180,7 @@ func (s *subscription) nextLoad(nowMs int64) *scan {
 		}
 		s.queueDue(page.To)
 		if s.acked.Missing(s.next) >= page.To {
-			return newScan(page.Range)
+			return s.resumeScan(page.Range)
 		}
 		// The messages before the page are still being read. Those that have become due meanwhile may fill the memory.
 		if !recent(p.sweepMs, nowMs) {

@@ -25,6 +25,10 @@ type rig struct {
 	sub        *subscription
 	consumer   *consumer
 	read       windows
+
+	removed   func(record.Offset) bool // by compaction; may be nil
+	pagerRead int                      // entries
+	replays   int                      // reads for queued entries
 }
 
 func newRig(t *testing.T, delayedMax int, dueOf func(record.Offset) int64) *rig {
@@ -61,6 +65,9 @@ func (r *rig) elect(kind pulsar.Type) {
 func (r *rig) window(from, size record.Offset) *window {
 	w := &window{from: from, to: min(from+size, r.end), entries: make([]pulsar.Entry, 0, size)}
 	for o := from; o < w.to; o++ {
+		if r.removed != nil && r.removed(o) {
+			continue
+		}
 		records := []record.Record{{Offset: o}}
 		if due := r.dueOf(o); due > 0 {
 			records[0].Headers = []record.HeaderField{record.Due(time.UnixMilli(due))}
@@ -81,6 +88,12 @@ func (r *rig) step(delivered func(record.Offset)) (busy bool) {
 	read(&r.read.replay, p.replay, 16)
 	read(&r.read.head, p.head, 700)
 	read(&r.read.page, p.page, 1500)
+	if p.replay >= 0 {
+		r.replays++
+	}
+	if p.page >= 0 {
+		r.pagerRead += len(r.read.page.entries)
+	}
 	d, _ := r.consumer.poll()
 	for _, e := range d.Entries {
 		delivered(e.ID)
@@ -188,6 +201,7 @@ func (m *pagingModel) act(rng *rand.Rand) {
 		m.elect([]pulsar.Type{pulsar.Shared, pulsar.Shared, pulsar.KeyShared, pulsar.KeyShared, 0}[rng.IntN(5)])
 		copy(m.done, m.stored)
 	case choice < 15:
+		m.sub.dropSummary(record.Offset(rng.Int64N(int64(m.end) + 1)))
 		for _, e := range m.sub.takeUnsaved() {
 			m.sub.saveAgain(e)
 		}

@@ -45,6 +45,8 @@ func (s *subscription) putPage(p cursor.Page) {
 	s.pagesSize += s.pages.Put(p)
 	if p.Count > 0 {
 		s.pagesDueMs = min(s.pagesDueMs, p.DueMs)
+	} else {
+		s.dropSummary(p.From)
 	}
 	s.recharge()
 	s.saveSpan(p.From)
@@ -206,6 +208,7 @@ func (s *subscription) expire(ctx context.Context, end record.Offset) error {
 	sc, err := s.readPage(ctx, cut)
 	s.locked(func() {
 		if p := s.pages.At(end); err == nil && p.Count > 0 {
+			s.dropSummary(end)
 			s.rewritePage(sc, p.DueMs)
 		}
 	})

@@ -30,10 +30,10 @@ type Service struct {
 	Presence presence.Func
 
 	route *route.Router
-	// budget bounds the bytes in all outboxes, and separately those of all tracked entries.
-	budget                      int64
-	outboxes, tracked           atomic.Int64
-	outboxesClaim, trackedClaim *pool.Claim
+	// budget bounds the bytes in all outboxes, and separately those of all tracked entries and summaries.
+	budget                       int64
+	outboxes, tracked, summaries atomic.Int64
+	outboxesClaim, trackedClaim  *pool.Claim
 
 	reads chan struct{} // see readsMax; nil without a memory limit
 
@@ -64,21 +64,24 @@ func New(r *route.Router, memoryLimit int64, delayed int, clocks Clocks) *Servic
 // DrawOn makes the outboxes and the tracked entries parts of a broker's total. It is called before any use.
 func (s *Service) DrawOn(total *pool.Total) {
 	s.outboxesClaim = total.Join(pool.Buffer, s.outboxes.Load)
-	s.trackedClaim = total.Join(pool.State, s.tracked.Load)
+	s.trackedClaim = total.Join(pool.State, s.trackedPool)
 }
 
 func (s *Service) outboxesLimit() int64 { return s.outboxesClaim.Limit(s.budget, s.outboxes.Load()) }
 
-func (s *Service) trackedLimit() int64 { return s.trackedClaim.Limit(s.budget, s.tracked.Load()) }
+func (s *Service) trackedLimit() int64 { return s.trackedClaim.Limit(s.budget, s.trackedPool()) }
+
+// trackedPool returns the bytes of the tracked entries, and of the summaries that share their budget.
+func (s *Service) trackedPool() int64 { return s.tracked.Load() + s.summaries.Load() }
 
 // Pools describes the outboxes and the tracked entries.
 func (s *Service) Pools() []pool.Usage {
 	return []pool.Usage{{Name: "pulsar_outboxes", Used: s.outboxes.Load(), Limit: s.budget},
-		{Name: "pulsar_tracked_entries", Used: s.tracked.Load(), Limit: s.budget}}
+		{Name: "pulsar_tracked_entries", Used: s.trackedPool(), Limit: s.budget}}
 }
 
 // TrackedBytes estimates the memory of the entries that subscriptions track.
-func (s *Service) TrackedBytes() float64 { return float64(s.tracked.Load()) }
+func (s *Service) TrackedBytes() float64 { return float64(s.trackedPool()) }
 
 // PageWrites counts the evictions and loads of scheduled messages.
 func (s *Service) PageWrites() float64 { return float64(s.pageWrites.Load()) }

@@ -211,5 +211,6 @@ func (s *subscription) rewind() {
 	s.open.Clear(false)
 	s.ready.Clear(false)
 	s.delayed.Clear(false)
-	s.next, s.keys, s.chunks, s.pager = 0, holds{}, holds{}, pager{}
+	s.next, s.keys, s.chunks = 0, holds{}, holds{}
+	s.resetPager()
 }
