@@ -191,11 +191,13 @@ func (t *trial) delayedPulsar(ctx context.Context) error {
 		return err
 	}
 	before, _, _ := y.progress()
-	sample, err := t.costOf(func() error { return y.await(ctx, before+len(dues)/5) })
+	// The first due messages cause one scan of the whole log for its positions, which would dominate a small sample.
+	sampled := (len(dues) - before) * 4 / 5
+	sample, err := t.costOf(func() error { return y.await(ctx, before+sampled) })
 	if err != nil {
 		return err
 	}
-	t.noteAim("Bytes read for each byte of a body", sample.read/float64(len(dues)/5*pulsarBytes), 5)
+	t.noteAim("Bytes read for each byte of a body", sample.read/float64(sampled*pulsarBytes), 5)
 	if err := t.deliverThroughKill(ctx, y, topic); err != nil {
 		return err
 	}
