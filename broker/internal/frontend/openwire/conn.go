@@ -147,6 +147,7 @@ func (c *conn) execute(cmd codec.Command) (err error) {
 			return nil
 		}
 	case *codec.SessionInfo: // a session is only a part of other IDs
+	case *codec.Response: // see failover.go
 	case *codec.ProducerInfo:
 		err = c.addProducer(cmd)
 	case *codec.ConsumerInfo:

@@ -11,6 +11,8 @@ import (
 // After a reconnection, the failover transport replays the connection, its temporary destinations, sessions, producers
 // and consumers, and the sends of its open transactions. It ignores the responses to these. It then repeats the
 // requests that had no response, except for commits, which it reports as rolled back. It replays no acknowledgements.
+// In place of an unanswered request for a consumer, a producer or a rollback, it sends an empty Response, which
+// ActiveMQ ignores. The answer to the replayed command completes such a request.
 
 // takeoverWait is how long a replayed consumer waits for the earlier connection to release its subscription.
 const takeoverWait = 15 * time.Second

@@ -37,6 +37,7 @@ func TestCluster(t *testing.T) {
 		"temporaries": temporaries, "transactions": transactions, "replay": replay, "audit": audit,
 		"refusals": refusals, "malformed": malformed, "heartbeats": heartbeats, "exclusive": exclusive,
 		"padding": padding, "groups": groups, "abandoned reply": abandonedReply, "wildcard": wildcard,
+		"interrupted request": interruptedRequest,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -219,6 +220,17 @@ func replay(p *peer) {
 	q.call(q.transact(codec.Commit, q.message("invoices", "only a send")))
 	p.holds("invoices", "once", "only a send")
 	p.holds("orders")
+}
+
+// interruptedRequest reconnects as the client does if its broker has failed during createConsumer.
+func interruptedRequest(p *peer) {
+	p.send("interrupted", "a")
+	q := p.connect(2, codec.ConnectionInfo{FaultTolerant: true, Reconnect: true})
+	replayed := q.request(&codec.ConsumerInfo{ID: q.id(codec.ConsumerID), Destination: to("interrupted"), Prefetch: 10})
+	q.write(&codec.Response{})
+	q.equal(await[*codec.Response](q).Request, replayed)
+	q.send("interrupted", "b")
+	q.expect("a", "b")
 }
 
 // audit checks that a failover client takes only a repeated send for a duplicate.
