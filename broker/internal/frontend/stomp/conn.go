@@ -61,7 +61,11 @@ func (c *conn) serve() {
 	for err == nil && f.command != "DISCONNECT" {
 		f, err = c.step(c.handle)
 	}
-	switch receipt, wanted := f.headers["receipt"]; {
+	receipt, wanted := f.headers["receipt"]
+	if earlier, ok := errors.AsType[*jms.ReceiptError](err); ok {
+		receipt = earlier.Receipt
+	}
+	switch {
 	case errors.Is(err, io.EOF):
 	case err != nil:
 		last = c.errorFrame(err, receipt)
@@ -111,7 +115,7 @@ func (c *conn) handle(f *frame) error {
 	}
 	c.AfterFlush(func(err error) {
 		if err != nil {
-			c.Abort(err)
+			c.Abort(&jms.ReceiptError{Receipt: receipt, Err: err})
 			return
 		}
 		c.Write(c.receiptFrame(receipt))

@@ -59,7 +59,7 @@ func (c *conn) send(f *frame) error {
 	if t != nil {
 		tx = t.Tx
 	}
-	_, m.Awaited = f.headers["receipt"]
+	m.Receipt, m.Awaited = f.headers["receipt"]
 	var refusal error
 	m.Tolerates = func(err error) bool {
 		if !survives(f, err) {

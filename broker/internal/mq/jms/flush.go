@@ -20,6 +20,17 @@ type epoch struct {
 	report   func(error)
 }
 
+// ReceiptError is the failure of a request that the client waits for. The reader may have gone on to later requests
+// when it aborts the connection, so it names the request for the protocol's last frame.
+type ReceiptError struct {
+	Receipt string
+	Err     error
+}
+
+func (e *ReceiptError) Error() string { return e.Err.Error() }
+
+func (e *ReceiptError) Unwrap() error { return e.Err }
+
 // AfterFlush calls done when all earlier sends have an outcome and all earlier settlements are stored. The error
 // concerns settlements, and sends without a callback. Only the reader may call it.
 func (c *Conn) AfterFlush(done func(error)) {

@@ -40,6 +40,8 @@ type Message struct {
 	// Awaited says that the sender expects the outcome. A full disk then fails the send, which otherwise waits for
 	// space. It is not stored with the message.
 	Awaited bool
+	// Receipt is the client's name for an awaited send. A failure that aborts the connection is a ReceiptError with it.
+	Receipt string
 	// Tolerates, if set, is asked about each refusal that occurs before Conn.Send returns. A tolerated refusal neither
 	// aborts the connection nor prevents a commit.
 	Tolerates func(refusal error) bool

@@ -18,6 +18,7 @@ type sending struct {
 	done    func(error)
 	fanout  bool // it goes to subscriptions
 	awaited bool
+	receipt string
 }
 
 // Send starts to store a message, or adds it to tx unless that is nil. done gets the outcome. A failure prevents the
@@ -88,7 +89,7 @@ func (c *Conn) send(m *Message, err error, tx *Tx, done func(error)) {
 		}
 		return
 	}
-	s, queues := &sending{conn: c, done: done, awaited: m.Awaited}, 0
+	s, queues := &sending{conn: c, done: done, awaited: m.Awaited, receipt: m.Receipt}, 0
 	c.locked(func() {
 		s.epoch = c.epoch
 		s.epoch.unstored++
@@ -174,6 +175,9 @@ func (s *sending) Stored(_ uint64, err error) {
 
 func (s *sending) finish(err error) {
 	c := s.conn
+	if err != nil && s.receipt != "" {
+		err = &ReceiptError{Receipt: s.receipt, Err: err}
+	}
 	if s.done == nil {
 		c.abortOn(err)
 	}

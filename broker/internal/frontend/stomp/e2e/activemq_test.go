@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"io"
 	"testing"
 
 	"github.com/rabbitmq/amqp091-go"
@@ -32,6 +33,22 @@ func dueAtFullQueue(c cluster) {
 	p.send("/topic/due", "AMQ_SCHEDULED_DELAY:500|1").gets("1")
 	p.send("/topic/due", "AMQ_SCHEDULED_DELAY:500|2").gets("2")
 	c.at(2).subscribe("full").gets("0", "1", "2")
+}
+
+// sendToFullQueue checks that the ERROR for a message that is not stored names the receipt that the client waits for.
+func sendToFullQueue(c cluster) {
+	_, err := c.channel().QueueDeclare("bounded", true, false, false, false,
+		amqp091.Table{"x-max-length": 1, "x-overflow": "reject-publish"})
+	must(c.T, err)
+	p := c.at(1).send("bounded", "0")
+	p.check(p.ask("SEND|destination:bounded|1"), "command:ERROR", "receipt-id:r")
+
+	p = c.at(2)
+	_, err = io.WriteString(p.conn, "SEND\ndestination:unbounded\nreceipt:1\n\n\x00"+
+		"SEND\ndestination:bounded\nreceipt:2\n\n\x00DISCONNECT\nreceipt:3\n\n\x00")
+	must(c.T, err)
+	p.check(p.read(), "command:RECEIPT", "receipt-id:1")
+	p.check(p.read(), "command:ERROR", "receipt-id:2")
 }
 
 // wildcardBrowser lists more queues than a connection may have browsers.

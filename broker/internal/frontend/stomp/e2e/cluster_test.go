@@ -42,7 +42,7 @@ func TestCluster(t *testing.T) {
 		"transactions": transactions, "RabbitMQ": rabbitMQ, "refusals": refusals, "heartbeats": heartbeats,
 		"WebSocket": webSocket, "version 1.0": version10, "pipelining": pipelining, "AMQP 0-9-1": amqpServer,
 		"auto-delete": autoDelete, "queue arguments": queueArguments, "due at a full queue": dueAtFullQueue,
-		"wildcard browser": wildcardBrowser,
+		"wildcard browser": wildcardBrowser, "send to a full queue": sendToFullQueue,
 	} {
 		wg.Go(func() { t.Run(name, func(t *testing.T) { test(cluster{t, brokers}) }) })
 	}
