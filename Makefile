@@ -452,6 +452,12 @@ bench: build ## Benchmark three brokers and write CPU profiles to bin/profiles
 	@./bin/bench -flotilla bin/flotilla -profiles bin/profiles $(ARGS)
 
 bench-aged: build ## Measure a broker with 4 TB, 20,000 groups and long histories, at two sizes; ARGS=-h for more
+	@test -d bin/jms-jars || ! command -v mvn >/dev/null || mvn -q -B -f scripts/conformance/jms/pom.xml \
+		dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/bin/jms-jars'
+	@test -d bin/kinesis-kcl || ! command -v mvn >/dev/null || mvn -q -B -f scripts/conformance/kinesis/kcl.xml \
+		dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/bin/kinesis-kcl'
+	@test -d bin/kinesis-moto || ! test -d bin/kinesis-kcl || python3 -m pip install --quiet --disable-pip-version-check \
+		--target bin/kinesis-moto --requirement scripts/conformance/kinesis/dynamodb.txt
 	@$(GO) build -o bin/aged ./scripts/bench/aged
 	@./bin/aged -flotilla bin/flotilla $(ARGS)
 

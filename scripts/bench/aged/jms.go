@@ -15,6 +15,7 @@ const (
 	selectedMessages, messageGroups, selectorKinds = 1_000_000, 20_000, 10
 	durableSubscribers, publications               = 1100, 20
 	jmsBytes                                       = 200
+	selectedQueue                                  = "jobs"
 )
 
 func (t *trial) dialAnySTOMP(ctx context.Context, clientID string) (*stomp.Conn, error) {
@@ -43,7 +44,6 @@ func receiveSTOMP(c *stomp.Conn, ackEvery int, got func(number int)) error {
 
 // selectors lets one consumer for each selector work off a queue with many message groups.
 func (t *trial) selectors(ctx context.Context) error {
-	const queue = "jobs"
 	y, groups := newTally(t.scaled(selectedMessages)), t.scaled(messageGroups)
 	publisher, err := t.dialSTOMP(ctx, "publisher")
 	if err != nil {
@@ -54,7 +54,8 @@ func (t *trial) selectors(ctx context.Context) error {
 		for first := 0; first < len(y.arrived) && err == nil; first += reportWindow {
 			var frames []string
 			for i := first; i < min(first+reportWindow, len(y.arrived)); i++ {
-				frames = append(frames, fmt.Sprintf(frame, queue, i%groups%selectorKinds, i%groups, numbered(i, jmsBytes)))
+				frames = append(frames, fmt.Sprintf(frame, selectedQueue, i%groups%selectorKinds, i%groups,
+					numbered(i, jmsBytes)))
 			}
 			err = publisher.Request(frames...)
 		}
@@ -70,18 +71,21 @@ func (t *trial) selectors(ctx context.Context) error {
 				return err
 			}
 			const subscribe = "SUBSCRIBE\nid:s\nack:client\ndestination:/queue/%s\nselector:kind = 'k%d'\n\n"
-			if err := c.Request(fmt.Sprintf(subscribe, queue, kind)); err != nil {
+			if err := c.Request(fmt.Sprintf(subscribe, selectedQueue, kind)); err != nil {
 				return err
 			}
-			return receiveSTOMP(c, 250, func(number int) {
-				if number%groups%selectorKinds != kind {
-					y.violate(fmt.Errorf("message %d does not match the selector of its consumer", number))
-				}
-				y.add(number, number%groups)
-			})
+			return receiveSTOMP(c, 250, func(number int) { y.addSelected(number, groups, kind) })
 		})
 	}
-	return t.deliverThroughKill(ctx, y, queue)
+	return t.deliverThroughKill(ctx, y, selectedQueue)
+}
+
+// addSelected counts a message that the consumer of one kind has received.
+func (y *tally) addSelected(number, groups, kind int) {
+	if number%groups%selectorKinds != kind {
+		y.violate(fmt.Errorf("message %d does not match the selector of its consumer", number))
+	}
+	y.add(number, number%groups)
 }
 
 // durables publishes to a topic, every other time in a transaction, while its durable subscribers are away.

@@ -7,10 +7,7 @@ import (
 	"math/big"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
-
-	"github.com/flotilla-log/flotilla/scripts/measure"
 )
 
 const (
@@ -22,10 +19,9 @@ const (
 )
 
 type shard struct {
-	ShardID                              string `json:"ShardId"`
-	ParentShardID, AdjacentParentShardID string
-	HashKeyRange                         struct{ StartingHashKey, EndingHashKey string }
-	SequenceNumberRange                  struct{ EndingSequenceNumber string }
+	ShardID             string `json:"ShardId"`
+	HashKeyRange        struct{ StartingHashKey, EndingHashKey string }
+	SequenceNumberRange struct{ EndingSequenceNumber string }
 }
 
 func (t *trial) listShards(ctx context.Context) ([]shard, error) {
@@ -34,7 +30,7 @@ func (t *trial) listShards(ctx context.Context) ([]shard, error) {
 	return out.Shards, err
 }
 
-// resharded writes to a stream between splits and merges, and reads each shard after its parents, as KCL does.
+// resharded writes to a stream between splits and merges, while KCL reads it.
 func (t *trial) resharded(ctx context.Context) error {
 	changes := t.scaled(reshards)
 	y := newTally((changes + 1) * putsPerReshard * recordsPerPut)
@@ -45,14 +41,25 @@ func (t *trial) resharded(ctx context.Context) error {
 	if err := t.awaitLeaders(ctx, stream); err != nil {
 		return err
 	}
-	t.followShards(ctx, y)
+	stop, err := t.startKCL(ctx, y)
+	if err != nil {
+		return err
+	}
+	defer stop()
+	// KCL is reading before the first change, so it has to find all later shards through their parents.
+	err = t.timed("Start of KCL", func() error {
+		return errors.Join(until(ctx, func() error { return t.putRecords(ctx, 0) }), y.await(ctx, recordsPerPut))
+	})
+	if err != nil {
+		return err
+	}
 	var slowest time.Duration
 	written := make(chan error, 1)
 	go func() {
 		var err error
-		for put := 0; put < len(y.arrived)/recordsPerPut && err == nil; put++ {
+		for put := 1; put < len(y.arrived)/recordsPerPut && err == nil; put++ {
 			err = until(ctx, func() error { return t.putRecords(ctx, put*recordsPerPut) })
-			if change := put / putsPerReshard; err == nil && put%putsPerReshard == 0 && change > 0 {
+			if change := put / putsPerReshard; err == nil && put%putsPerReshard == 0 {
 				began := time.Now()
 				err = t.reshard(ctx, change)
 				slowest = max(slowest, time.Since(began))
@@ -63,7 +70,7 @@ func (t *trial) resharded(ctx context.Context) error {
 	if err := t.deliverThroughKill(ctx, y, stream); err != nil {
 		return err
 	}
-	err := <-written
+	err = <-written
 	t.note("Splits and merges", float64(changes))
 	t.note("Slowest of them, s", slowest.Seconds())
 	return err
@@ -117,67 +124,4 @@ func reshardRequest(shards []shard, change int) (action string, _ object) {
 	middle := new(big.Int).Add(hashKey(keys.StartingHashKey), hashKey(keys.EndingHashKey))
 	return "SplitShard",
 		object{"StreamName": stream, "ShardToSplit": open[i].ShardID, "NewStartingHashKey": middle.Rsh(middle, 1).String()}
-}
-
-// followShards starts a reader for each shard whose parents have been read to their ends.
-func (t *trial) followShards(ctx context.Context, y *tally) {
-	var ended sync.Map
-	started := map[string]bool{}
-	y.keep(ctx, func(context.Context) error {
-		shards, err := t.listShards(ctx)
-		for _, s := range shards {
-			waits := slices.ContainsFunc([]string{s.ParentShardID, s.AdjacentParentShardID}, func(parent string) bool {
-				_, done := ended.Load(parent)
-				return parent != "" && !done
-			})
-			if started[s.ShardID] || waits {
-				continue
-			}
-			started[s.ShardID] = true
-			iterator := ""
-			y.keep(ctx, func(ctx context.Context) error {
-				err := t.readShard(ctx, y, s.ShardID, &iterator)
-				if err == nil {
-					ended.Store(s.ShardID, true)
-				}
-				return err
-			})
-		}
-		return errors.Join(err, errors.New("more shards may follow"))
-	})
-}
-
-// readShard polls once a second, as KCL does, until the shard ends.
-func (t *trial) readShard(ctx context.Context, y *tally, id string, iterator *string) error {
-	if *iterator == "" {
-		var out struct{ ShardIterator string }
-		req := object{"StreamName": stream, "ShardId": id, "ShardIteratorType": "TRIM_HORIZON"}
-		if err := t.aws(ctx, "kinesis", "GetShardIterator", req, &out); err != nil {
-			return err
-		}
-		*iterator = out.ShardIterator
-	}
-	for {
-		var out struct {
-			Records           []struct{ Data []byte }
-			NextShardIterator string
-		}
-		if err := t.aws(ctx, "kinesis", "GetRecords", object{"ShardIterator": *iterator}, &out); err != nil {
-			return err
-		}
-		for _, r := range out.Records {
-			number, err := numberOf(string(r.Data))
-			if err != nil {
-				y.violate(err)
-			}
-			y.add(number, number%streamKeys)
-		}
-		if out.NextShardIterator == "" {
-			return nil
-		}
-		*iterator = out.NextShardIterator
-		if err := measure.Pause(ctx, time.Second); err != nil {
-			return err
-		}
-	}
 }

@@ -1,5 +1,6 @@
 // Command aged measures what an old and large broker costs, at a tenth of the size and at the whole. It fails if a
 // client is refused, or a broker exceeds its memory limit. It needs Linux, 8 GB of disk and 12,000 open files.
+// The rows with JMS clients and KCL also need Java, Maven and Python.
 // docs/internals/large-clusters.md describes the rows.
 //
 //	make bench-aged ARGS='-rows stored,crash -sizes 1'
@@ -61,6 +62,10 @@ var scenarios = []scenario{
 	{brokers: 3, rows: []row{{"queues", (*trial).manyQueues}}, listeners: []string{"amqp"}},
 	{brokers: 3, rows: []row{{"selectors", (*trial).selectors}}, listeners: []string{"stomp"}},
 	{brokers: 3, rows: []row{{"durables", (*trial).durables}}, listeners: []string{"stomp"}},
+	{brokers: 3, rows: []row{{"selectors-openwire", activeMQClient.selectors}}, listeners: []string{"openwire"}},
+	{brokers: 3, rows: []row{{"durables-openwire", activeMQClient.durables}}, listeners: []string{"openwire"}},
+	{brokers: 3, rows: []row{{"selectors-amqp", qpidJMS.selectors}}, listeners: []string{"amqp"}},
+	{brokers: 3, rows: []row{{"durables-amqp", qpidJMS.durables}}, listeners: []string{"amqp"}},
 	{brokers: 3, rows: []row{{"pulsar-topics", (*trial).manyPulsarTopics}}, listeners: []string{"pulsar"}},
 	{brokers: 3, rows: []row{{"pulsar-shared", (*trial).sharedPulsar}}, listeners: []string{"pulsar"}},
 	{brokers: 3, rows: []row{{"pulsar-delays", (*trial).delayedPulsar}}, listeners: []string{"pulsar"}},

@@ -23,7 +23,8 @@ import software.amazon.kinesis.retrieval.polling.PollingConfig;
 
 /**
  * Runs workers of the Kinesis Client Library, and prints "WORKER SHARD DATA" for each record. The arguments are the
- * stream, POLLING or EFO, the URL of DynamoDB, and the number of workers.
+ * stream, POLLING or EFO, the URL of DynamoDB, and the number of workers. The properties failoverMillis, idleMillis
+ * and checkpointMillis replace intervals whose defaults suit a test with few shards.
  */
 public class Kcl {
   public static void main(String[] args) {
@@ -39,14 +40,17 @@ public class Kcl {
       var worker = "worker" + i;
       var configs = new ConfigsBuilder(new SingleStreamTracker(stream, start), stream + "-app", kinesis, dynamo,
           cloudWatch, worker, () -> new Printer(worker));
-      var leases = configs.leaseManagementConfig().failoverTimeMillis(3000);
+      var leases = configs.leaseManagementConfig().failoverTimeMillis(Long.getLong("failoverMillis", 3000))
+          .leaseAssignmentIntervalMillis(6000L)
+          .shardSyncIntervalMillis(1000); // KCL sleeps this long at its start, by default for a minute
       // Otherwise KCL asks the metadata addresses of EC2 and ECS which metrics the host has.
       leases.workerUtilizationAwareAssignmentConfig().disableWorkerMetrics(true);
       var metrics = configs.metricsConfig().metricsLevel(MetricsLevel.NONE).metricsFactory(new NullMetricsFactory());
       var coordinator = configs.coordinatorConfig().parentShardPollIntervalMillis(500);
       var retrieval = configs.retrievalConfig();
       if (args[1].equals("POLLING")) {
-        retrieval.retrievalSpecificConfig(new PollingConfig(stream, kinesis).idleTimeBetweenReadsInMillis(250));
+        retrieval.retrievalSpecificConfig(
+            new PollingConfig(stream, kinesis).idleTimeBetweenReadsInMillis(Long.getLong("idleMillis", 250)));
       }
       new Thread(new Scheduler(configs.checkpointConfig(), coordinator, leases, configs.lifecycleConfig(), metrics,
           configs.processorConfig(), retrieval)).start();
@@ -56,6 +60,7 @@ public class Kcl {
   static class Printer implements ShardRecordProcessor {
     final String worker;
     String shard;
+    long checkpointed = System.currentTimeMillis();
 
     Printer(String worker) {
       this.worker = worker;
@@ -69,7 +74,10 @@ public class Kcl {
       for (var r : input.records()) {
         System.out.println(worker + " " + shard + " " + StandardCharsets.UTF_8.decode(r.data()));
       }
-      checkpoint(input.checkpointer());
+      if (System.currentTimeMillis() - checkpointed >= Long.getLong("checkpointMillis", 0)) {
+        checkpoint(input.checkpointer());
+        checkpointed = System.currentTimeMillis();
+      }
     }
 
     public void leaseLost(LeaseLostInput input) {}
