@@ -26,6 +26,14 @@ func TestHostsAreComparedAsAddresses(t *testing.T) {
 		{"::10.0.0.1", "10.0.0.1", false, false},
 		{"[*]", "::1", false, false},
 		{"localhost", "::1", false, false},
+		{"10.0.0.0/8", "10.1.2.3", true, false},
+		{"10.0.0.7/8", "::ffff:10.1.2.3", true, false},
+		{"fe80::/10", "fe80::1%eth0", true, false},
+		{"10.0.0.0/8", "11.0.0.1", false, false},
+		{"::/0", "10.0.0.1", false, false},
+		{"0.0.0.0/0", "::1", false, false},
+		{"0.0.0.0/0", "", false, false},
+		{"10.0.0.0/33", "10.0.0.0", false, false},
 	} {
 		entry := " User:ada " + c.stored + " read topic t"
 		allow, deny := rulesOf(t, "allow"+entry), rulesOf(t, "deny"+entry, "allow User:ada * read topic t")
@@ -38,6 +46,17 @@ func TestHostsAreComparedAsAddresses(t *testing.T) {
 			Permission: api.PermissionAny}
 		if Matches(filter, parse(t, "allow"+entry)) != c.same {
 			t.Errorf("a filter for %s selects an entry for %s: want %t", c.other, c.stored, c.same)
+		}
+	}
+}
+
+func TestMalformedNetworksAreRefused(t *testing.T) {
+	for host, valid := range map[string]bool{
+		"*": true, "10.0.0.1": true, "localhost": true, "10.0.0.7/8": true, "2001:db8::/32": true,
+		"10.0.0.0/33": false, "localhost/8": false, "/10.0.0.1": false, "::ffff:10.0.0.0/104": false,
+	} {
+		if err := CheckNetwork(host); (err == nil) != valid {
+			t.Errorf("%s: %v, want valid: %t", host, err, valid)
 		}
 	}
 }
