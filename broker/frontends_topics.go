@@ -53,7 +53,8 @@ func (b *Broker) topicTraits(topicID [16]byte) server.TopicTraits {
 		return server.TopicTraits{}
 	}
 	c := s.TopicConfig(t, b.route.ID)
-	return server.TopicTraits{CompactsOnly: c.Compacts && !c.Deletes, LogAppendTime: c.LogAppendTime}
+	return server.TopicTraits{CompactsOnly: c.Compacts && !c.Deletes, LogAppendTime: c.LogAppendTime,
+		Tiered: c.Tiering.Enabled}
 }
 
 // renewsLocks implements server.Host.RenewsLocks.

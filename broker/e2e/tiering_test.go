@@ -133,6 +133,23 @@ func TestTieredReplayWhileTheStoreFails(t *testing.T) {
 	}
 }
 
+func TestOffsetPendingUpload(t *testing.T) {
+	c := startTieredOrders(t, 1)
+	want := func(when string, offset int64) {
+		t.Helper()
+		if got := listOffset(c.Cluster, 1, 11, -6, -1, 0); got.ErrorCode != 0 || got.Offset != offset {
+			t.Errorf("%s: %+v, want offset %d", when, got, offset)
+		}
+	}
+	want("without records", -1)
+	c.send(1)
+	want("before the first upload", 0)
+	_, err := c.leader().AlterTopic(t.Context(),
+		api.AlterTopicRequest{Name: "orders", Set: map[string]string{"remote.storage.enable": "false"}})
+	c.ok(err)
+	want("without tiering", -1)
+}
+
 func TestTieredOffsetsAndEpochs(t *testing.T) {
 	c := startTieredOrders(t, 1)
 	c.send(10)

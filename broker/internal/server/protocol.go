@@ -124,4 +124,5 @@ type Host struct {
 type TopicTraits struct {
 	CompactsOnly  bool // cleanup.policy is compact, without delete
 	LogAppendTime bool // message.timestamp.type
+	Tiered        bool // remote.storage.enable
 }

@@ -77,6 +77,9 @@ func (s *service) listOffset(
 		return out
 	}
 	l.Offset = tierOffset(in.Timestamp, l)
+	if in.Timestamp == timestampPendingUpload && !s.awaitsUpload(ctx, tp, l.Offset) {
+		l.Offset = -1
+	}
 	out.Offset, out.Timestamp = int64(l.Offset), l.Timestamp
 	if l.Offset >= 0 {
 		out.LeaderEpoch = s.epochAt(ctx, tp, pos, l)
@@ -129,10 +132,20 @@ func tierOffset(ts int64, l api.ListedOffset) record.Offset {
 	switch {
 	case ts == timestampEarliestLocal:
 		return max(l.Offset, l.LocalStart)
-	case ts == timestampTiered, ts == timestampPendingUpload && l.ArchivedEnd == 0:
+	case ts == timestampTiered:
 		return l.ArchivedEnd - 1
 	case ts == timestampPendingUpload:
 		return max(l.Offset, l.ArchivedEnd)
 	}
 	return l.Offset
+}
+
+// awaitsUpload reports whether a tiered partition has a record at the first offset that is not in the object store. If
+// the end of the log cannot be found, it assumes so.
+func (s *service) awaitsUpload(ctx context.Context, tp api.TopicPartition, first record.Offset) bool {
+	if !s.traits(s.topicsNamed([]string{tp.Topic})[tp.Topic].ID).Tiered {
+		return false
+	}
+	end, err := s.findOffset(ctx, tp, api.Position{Kind: api.PositionLatest})
+	return err != nil || first < end.Offset
 }
