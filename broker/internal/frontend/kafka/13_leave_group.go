@@ -31,7 +31,7 @@ func (s *service) leaveGroup(ctx context.Context, _ *request, req *kmsg.LeaveGro
 	})
 	for _, m := range resp.Members {
 		switch m.ErrorCode {
-		case errCoordinatorNotAvailable, errNotCoordinator, errCoordinatorLoading:
+		case errCoordinatorNotAvailable, errNotCoordinator, errCoordinatorLoading, errGroupAuthorizationFailed:
 			resp.ErrorCode, resp.Members = m.ErrorCode, nil
 			return resp
 		}

@@ -40,7 +40,19 @@ func (s *service) createTopics(ctx context.Context, r *request, req *kmsg.Create
 			}
 			return asSpelled(s.electingTopic(ctx, now), in)
 		})
+	for i, t := range resp.Topics {
+		if t.ErrorCode == errNone && !s.may(api.OpDescribeConfigs, api.ResourceTopic, t.Topic) {
+			resp.Topics[i] = withoutSettings(t)
+		}
+	}
 	return resp
+}
+
+// withoutSettings is the answer for a client that has created a topic, and may not describe its settings (KIP-525).
+func withoutSettings(t kmsg.CreateTopicsResponseTopic) kmsg.CreateTopicsResponseTopic {
+	out := kmsg.NewCreateTopicsResponseTopic()
+	out.Topic, out.TopicID, out.ConfigErrorCode = t.Topic, t.TopicID, errTopicAuthorizationFailed
+	return out
 }
 
 // electingTopic is the answer for a topic that has been created, and still waits for its leaders when the client's time

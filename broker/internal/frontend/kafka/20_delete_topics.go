@@ -50,15 +50,23 @@ func (s *service) deleteTopics(_ context.Context, r *request, req *kmsg.DeleteTo
 			if code != errNone {
 				return answer(i, code, nil)
 			}
-			before, _ := s.current(ctx, []string{name})
+			m, synced := s.current(ctx, []string{name})
+			before := byName(m)[name]
+			// As in Kafka, the client must be allowed to describe the topic, and may then learn that it does not exist.
+			if before.Denied {
+				return answer(i, errTopicAuthorizationFailed, text("the client may not describe the topic"))
+			}
 			err := s.broker.DeleteTopic(ctx, api.DeleteTopicRequest{Name: name, ID: t.TopicID})
+			if before.Unknown && synced && codeOf(err, admin) == errTopicAuthorizationFailed {
+				err = api.Errorf(api.CodeUnknownTopicOrPartition, "topic %q does not exist", name)
+			}
 			if byID && err != nil && api.CodeOf(err) == api.CodeUnknownTopicOrPartition {
 				return answer(i, errUnknownTopicID, nil)
 			}
 			out := answer(i, codeOf(err, admin), messageOf(err))
 			out.Topic = text(name)
 			if err == nil && !byID {
-				out.TopicID = byName(before)[name].ID
+				out.TopicID = before.ID
 			}
 			return out
 		}, func(i int) kmsg.DeleteTopicsResponseTopic { return answer(i, errRequestTimedOut, text(tooLate)) })

@@ -20,8 +20,10 @@ func (s *service) addPartitionsToTxn(ctx context.Context, r *request, req *kmsg.
 	}
 	err := s.broker.AddPartitions(ctx, r.transaction(req.TransactionalID, req.ProducerID, req.ProducerEpoch), tps)
 	code, culprit := orOlder(codeOf(err, transaction), kmsg.AddPartitionsToTxn, req.Version), partitionOf(err)
+	// Each partition has its own error if the request has failed because of one partition or topic.
+	separate := culprit != nil || code == errTopicAuthorizationFailed
 	var topics map[string]api.TopicMetadata
-	if culprit != nil {
+	if separate {
 		names := make([]string, len(req.Topics))
 		for i, t := range req.Topics {
 			names[i] = t.Topic
@@ -32,11 +34,13 @@ func (s *service) addPartitionsToTxn(ctx context.Context, r *request, req *kmsg.
 	for _, t := range req.Topics {
 		out := kmsg.NewAddPartitionsToTxnResponseTopic()
 		out.Topic = t.Topic
+		writable := !separate || s.may(api.OpWrite, api.ResourceTopic, t.Topic)
 		for _, p := range t.Partitions {
 			part := kmsg.NewAddPartitionsToTxnResponseTopicPartition()
 			part.Partition, part.ErrorCode = p, code
-			if culprit != nil && *culprit != (api.TopicPartition{Topic: t.Topic, Partition: p}) {
-				part.ErrorCode = notAdded(topics[t.Topic], p)
+			isCulprit := culprit != nil && *culprit == api.TopicPartition{Topic: t.Topic, Partition: p}
+			if separate && !isCulprit {
+				part.ErrorCode = notAdded(topics[t.Topic], p, writable)
 			}
 			out.Partitions = append(out.Partitions, part)
 		}
@@ -46,9 +50,9 @@ func (s *service) addPartitionsToTxn(ctx context.Context, r *request, req *kmsg.
 }
 
 // notAdded returns the error of a partition in a request that has failed because of another one.
-func notAdded(t api.TopicMetadata, partition int32) int16 {
+func notAdded(t api.TopicMetadata, partition int32, writable bool) int16 {
 	switch {
-	case t.Denied:
+	case t.Denied, !writable:
 		return errTopicAuthorizationFailed
 	case partition < 0 || int(partition) >= len(t.Partitions):
 		return errUnknownTopicOrPartition

@@ -22,14 +22,17 @@ func (s *service) alterReplicaLogDirs(ctx context.Context, _ *request, req *kmsg
 		}
 	}
 	m, _ := s.current(ctx, names)
-	topics := byName(m)
+	topics, allowed := byName(m), s.may(api.OpAlter, api.ResourceCluster, api.ClusterName)
 	for _, d := range req.Dirs {
 		for _, t := range d.Topics {
 			out := kmsg.NewAlterReplicaLogDirsResponseTopic()
 			out.Topic = t.Topic
 			for _, p := range t.Partitions {
 				e := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
-				e.Partition, e.ErrorCode = p, s.logDirCode(d.Dir, topics[t.Topic], p)
+				e.Partition, e.ErrorCode = p, errClusterAuthorizationFailed
+				if allowed {
+					e.ErrorCode = s.logDirCode(d.Dir, topics[t.Topic], p)
+				}
 				out.Partitions = append(out.Partitions, e)
 			}
 			resp.Topics = append(resp.Topics, out)

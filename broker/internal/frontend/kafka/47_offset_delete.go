@@ -41,9 +41,13 @@ func (s *service) offsetDelete(ctx context.Context, _ *request, req *kmsg.Offset
 	for _, t := range req.Topics {
 		out := kmsg.NewOffsetDeleteResponseTopic()
 		out.Topic = t.Topic
+		missing := errUnknownTopicOrPartition
+		if !s.may(api.OpRead, api.ResourceTopic, t.Topic) {
+			missing = errTopicAuthorizationFailed
+		}
 		for _, p := range t.Partitions {
 			rp := kmsg.NewOffsetDeleteResponseTopicPartition()
-			rp.Partition, rp.ErrorCode = p.Partition, errUnknownTopicOrPartition
+			rp.Partition, rp.ErrorCode = p.Partition, missing
 			if err, known := outcome[api.TopicPartition{Topic: t.Topic, Partition: p.Partition}]; known {
 				rp.ErrorCode = codeOf(err, group)
 			}

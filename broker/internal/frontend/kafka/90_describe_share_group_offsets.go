@@ -68,6 +68,9 @@ func (s *service) describeSharePositions(
 		}
 		part := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopicPartition()
 		part.Partition, part.StartOffset, part.Lag = p.Partition, int64(p.Offset), p.Left
+		if topics[p.Topic].Denied {
+			part.StartOffset, part.Lag, part.ErrorCode = -1, -1, errTopicAuthorizationFailed
+		}
 		t := &out.Topics[len(out.Topics)-1]
 		t.Partitions = append(t.Partitions, part)
 	}

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -18,7 +19,13 @@ func (s *service) alterShareGroupOffsets(
 	resp := req.ResponseKind().(*kmsg.AlterShareGroupOffsetsResponse)
 	err := s.emptyShareGroup(ctx, req.GroupID)
 	if api.CodeOf(err) == api.CodeUnknownGroup && err != nil {
-		err = s.makeShareGroup(ctx, req.GroupID)
+		err = nil
+		readable := func(t kmsg.AlterShareGroupOffsetsRequestTopic) bool {
+			return s.may(api.OpRead, api.ResourceTopic, t.Topic)
+		}
+		if len(req.Topics) == 0 || slices.ContainsFunc(req.Topics, readable) { // otherwise each topic is refused below
+			err = s.makeShareGroup(ctx, req.GroupID)
+		}
 	}
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = codeOf(err, group), messageOf(err)

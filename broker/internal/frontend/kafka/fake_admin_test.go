@@ -131,5 +131,5 @@ func (f *fakeBroker) DeleteACLs(_ context.Context, filters []api.ACLFilter) ([][
 	return make([][]api.ACL, len(filters)), nil
 }
 func (f *fakeBroker) AuthorizedOperations(api.ResourceType, string) api.Operations {
-	return 1 << api.OpRead
+	return 1<<api.OpRead | 1<<api.OpWrite | 1<<api.OpDescribeConfigs
 }

@@ -56,6 +56,12 @@ func (n *topicNames) find(id [16]byte) (name string, ok bool) {
 	return n.s.topicName(id)
 }
 
+// may reports whether the client has a permission. It serves where Kafka's answer depends on one that the broker's
+// operation does not need.
+func (s *service) may(op api.Operation, t api.ResourceType, name string) bool {
+	return s.broker.AuthorizedOperations(t, name)&(1<<op) != 0
+}
+
 // once returns the elements of a list without repetitions. What a request names is described once, or the answer could
 // be any number of times larger than the request.
 func once[T comparable](list []T) []T {
