@@ -240,10 +240,13 @@ type CompactionConfig struct {
 	Every time.Duration
 }
 
+// compactEvery is the default of CompactionConfig.Every. Only the build tag "buggify" changes it.
+var compactEvery = 15 * time.Second
+
 func (c *CompactionConfig) setDefaults() {
 	setDefault(&c.BytesPerSecond, 192<<20)
 	setDefault(&c.MemoryBytes, 64<<20)
-	setDefault(&c.Every, 15*time.Second)
+	setDefault(&c.Every, compactEvery)
 }
 
 // MemoryLimits bound what a broker holds in memory.

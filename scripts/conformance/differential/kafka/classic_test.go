@@ -107,7 +107,7 @@ func (s *session) leave() []string {
 func (s *session) begin(m *member, to route, req kmsg.Request) {
 	pending := make(chan outcome, 1)
 	m.pending = pending
-	conn, err := s.connect(link{m.client, to()})
+	conn, err := s.connect(link{s.asUser(m.client), to()})
 	if err != nil {
 		pending <- outcome{err: err}
 		return

@@ -38,12 +38,12 @@ func (s *session) describeConfigs() []string {
 		return s.request(s.anyBroker, req)
 	}
 	s.prepare(req)
-	return s.overrides(req)
+	return s.overrides(s.asUser(""), req)
 }
 
-func (s *session) overrides(req *kmsg.DescribeConfigsRequest) []string {
+func (s *session) overrides(client string, req *kmsg.DescribeConfigsRequest) []string {
 	req.SetVersion(max(req.Version, 1))
-	resp, err := s.send("", s.anyBroker, req)
+	resp, err := s.send(client, s.anyBroker, req)
 	if err != nil {
 		return []string{err.Error()}
 	}
@@ -96,7 +96,7 @@ func (s *session) change(req kmsg.Request) []string {
 		s.settings[name] = true
 	}
 	s.barrier()
-	return s.overrides(&kmsg.DescribeConfigsRequest{
+	return s.overrides("", &kmsg.DescribeConfigsRequest{
 		Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name}},
 	})
 }

@@ -40,6 +40,8 @@ func TestSeedsCoverFeatures(t *testing.T) {
 		{"acquire .*accept:"}, {"ack .*release:", "acquire "}, {"ack .*reject:"}, {"ack .*renew:"},
 		{`subscribe .*\|`}, {`subscribe .*\\Q`}, {`subscribe .*\\p`}, {"transactions regex="},
 		{"grant ", "revoke ", "acls "}, {"quota ", "quotas "}, {"alter topic"}, {"replace topic"}, {"alter group"},
+		{"allow ", "deny ", "produce .*user="}, {"allow .*prefixed", "commit .*user="},
+		{"end . abort", "removed ", "consume "},
 		{"scram ", "users"}, {"ack .*reject:", "dead-letters "}, {"alter .*copy.record", "dead-letters "},
 	} {
 		covered(steps...)

@@ -104,7 +104,23 @@
   real: It needs `remote.log.delete.on.disable`, and deletes the remote records.
   flotilla: It deletes nothing.
   reason: Only retention deletes records.
-  untested: Kafka comes without an object store.
+
+- id: tiering-paused
+  page: kafka.md
+  subject: "`remote.log.copy.disable=true` with a local retention that is shorter than the topic's"
+  real: It gets `INVALID_CONFIG`.
+  flotilla: It is accepted, and the local retention applies again when uploads resume.
+  reason: Nothing is evicted during the pause, so an operator need not change and restore the retention.
+
+- id: idle-segment
+  page: kafka.md
+  subject: "`segment.ms`"
+  real: It is compared with the timestamps of the records, and a segment is sealed when the next record arrives.
+  flotilla: >-
+    It is compared with the broker's clock, also in an idle partition. The newest records can therefore be compacted or
+    uploaded sooner.
+  reason: Compaction and uploads then depend neither on further records nor on the producers' clocks.
+  untested: The moment at which an idle segment is sealed varies from run to run.
 
 - id: topic-creation
   page: kafka.md
@@ -205,6 +221,13 @@
   real: It can return a record that DeleteRecords has removed.
   flotilla: It considers only the remaining records.
   reason: The offset of a removed record cannot be fetched.
+
+- id: max-timestamp-tiered
+  page: kafka.md
+  subject: ListOffsets for the maximum timestamp of a tiered topic
+  real: It considers only the records on the broker's disk, and finds none if all are evicted.
+  flotilla: It considers both tiers.
+  reason: The answer must not depend on where a record is stored.
 
 - id: negative-offsets
   page: kafka.md
@@ -572,6 +595,39 @@
   real: Some requests refuse it, or take it for a name.
   flotilla: It counts as absent.
   reason: Such a value has no other use, and applications may rely on it.
+
+- id: denied-describe
+  page: kafka.md
+  subject: An ACL denies `describe` or `describe-configs` on a topic, and another allows more
+  real: The user can still produce, fetch, commit and delete by topic ID, and change the settings.
+  flotilla: >-
+    Requests by topic ID need `describe`, and changes of settings need `describe-configs`. Without a denial, the
+    request's own permission implies these.
+  reason: >-
+    A denial is safer. Clients cannot find the leader of a topic that they may not describe, on either server.
+
+- id: cluster-action
+  page: kafka.md
+  subject: OffsetForLeaderEpoch, and Fetch with a replica ID
+  real: "`cluster-action` on the cluster allows both for all topics, and such a fetch needs it."
+  flotilla: They need `describe` and `read` on the topic. Such a fetch gets only what a consumer would get.
+  reason: Brokers do not replicate through the Kafka listener, so no client needs a follower's access.
+
+- id: denied-offsets
+  page: kafka.md
+  subject: OffsetFetch for a group that the user may not describe
+  real: From version 2 on, the response has the group's error and no partitions.
+  flotilla: Each partition that the request names has an error too.
+  reason: A client that checks only the partitions cannot mistake the refusal for a group without offsets.
+
+- id: refusal-details
+  page: kafka.md
+  subject: The other fields of a response that denies access
+  real: >-
+    AlterShareGroupOffsets has the ID of the hidden topic, ShareFetch has the lock timeout, and
+    DescribeUserScramCredentials repeats the error for each user.
+  flotilla: They have only the error.
+  reason: A user learns nothing about what they may not use.
 
 - id: two-credentials
   page: kafka.md

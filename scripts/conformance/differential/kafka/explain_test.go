@@ -16,6 +16,7 @@ var explanations = []struct{ id, verbs, kafka, flotilla string }{
 	{"unknown-group", "beat", "GROUP_ID_NOT_FOUND", "UNKNOWN_MEMBER_ID"},
 	{"several-faults", "produce", "UNKNOWN_TOPIC_OR_PARTITION", "UNSUPPORTED_COMPRESSION_TYPE"},
 	{"several-faults", "scram", "RESOURCE_NOT_FOUND", "DUPLICATE_RESOURCE"},
+	{"several-faults", "alter replace", "TOPIC_AUTHORIZATION_FAILED", "UNKNOWN_TOPIC_OR_PARTITION"},
 }
 
 func explain(d harness.Difference) string {
@@ -27,9 +28,20 @@ func explain(d harness.Difference) string {
 	}
 	step := d.Step()
 	refused := func(code string) bool { return strings.Contains(want, code) && !strings.Contains(got, code) }
+	deniedOnlyHere := strings.Count(got, deniedTopic) > strings.Count(want, deniedTopic)
 	switch {
 	case step.Verb == "beat" && step.Option("instance") != "" && refused("UNRELEASED_INSTANCE_ID"):
 		return "static-rejoin" // in generated scenarios, each instance ID belongs to one member
+	case strings.HasSuffix(step.Verb, "commit") && strings.Contains(got, deniedTopic) &&
+		anyDenial.ReplaceAllString(want, "") == anyDenial.ReplaceAllString(got, ""):
+		return "several-faults"
+	case step.Verb == "committed" && strings.Contains(want, deniedGroup) && strings.Contains(got, deniedGroup) &&
+		!strings.Contains(want, "Topics") && !strings.Contains(strings.ReplaceAll(got, "Offset=-1", ""), "Offset="):
+		return "denied-offsets"
+	case step.Verb == "epoch-end" && deniedOnlyHere && hasACL(d.Steps, "allow", "cluster", "cluster-action", "all"):
+		return "cluster-action"
+	case deniedOnlyHere && hasACL(d.Steps, "deny", "topic", "describe", "describe-configs"):
+		return "denied-describe"
 	case step.Verb == "committed" && refused("UNSTABLE_OFFSET_COMMIT") && supersedes(d.Steps):
 		return "superseded-offset"
 	case step.Verb == "fetch" && listsLaterAborts(want, got):
@@ -46,6 +58,15 @@ func explain(d harness.Difference) string {
 		return "fenced-resume"
 	}
 	return ""
+}
+
+const deniedTopic, deniedGroup = "TOPIC_AUTHORIZATION_FAILED", "GROUP_AUTHORIZATION_FAILED"
+
+// hasACL reports whether a step allows or denies one of the operations on a type of resource.
+func hasACL(steps []harness.Step, verb, resource string, operations ...string) bool {
+	return slices.ContainsFunc(steps, func(step harness.Step) bool {
+		return step.Verb == verb && step.Arg(2) == resource && slices.Contains(operations, step.Arg(1))
+	})
 }
 
 func resumesFenced(step harness.Step) bool {
@@ -70,6 +91,7 @@ func supersedes(steps []harness.Step) bool {
 }
 
 var (
+	anyDenial      = regexp.MustCompile(`\w+_AUTHORIZATION_FAILED`)
 	leaderID       = regexp.MustCompile(` LeaderID=\w+`)
 	partitionCount = regexp.MustCompile(` NumPartitions=\d+`)
 	abortedList    = regexp.MustCompile(` AbortedTransactions:?(\s*\{[^}]*\})+`)

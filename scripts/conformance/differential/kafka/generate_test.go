@@ -21,7 +21,8 @@ func generate(random *rand.Rand) harness.Scenario {
 	g := &generator{Rand: random}
 	g.bindNames()
 	next := harness.Pick(random, g.settings, g.logs, g.logs, g.classicGroups, g.consumerGroups, g.transactions,
-		g.transactions, g.shareGroups, g.streamsGroups, g.migration, g.patterns, g.access, g.credentials)()
+		g.transactions, g.shareGroups, g.streamsGroups, g.migration, g.patterns, g.access, g.credentials,
+		g.authorization, g.authorization, g.compaction)()
 	for length := 15 + g.IntN(26); len(g.steps) < length; {
 		next()
 	}

@@ -48,6 +48,11 @@ var verbs = map[string]func(*session) []string{
 	"quota": (*session).alterQuota, "quotas": (*session).describeQuotas,
 	"scram": (*session).alterCredentials, "users": (*session).describeCredentials,
 
+	"secured": (*session).useSecured, "allow": (*session).addACLs, "deny": (*session).addACLs,
+	"decision": (*session).decision,
+
+	"consume": (*session).consume, "removed": (*session).awaitRemoval, "evicted": (*session).awaitEviction,
+
 	"pipeline": (*session).pipeline, "disconnect": (*session).dropShareSession,
 
 	"names": (*session).bindNames, "subscribe": (*session).subscribe, "tool": (*session).tool,
@@ -79,6 +84,11 @@ type session struct {
 	fetchSessions map[string]fetchSession
 	// aliases has stable names for the IDs that the server generates.
 	aliases map[any]string
+
+	secured bool
+	logins  map[string]string // the user of each client that does not log in as the super user
+	users   []string          // that the scenario has created
+	acls    []kmsg.DeleteACLsRequestFilter
 }
 
 func open(ctx context.Context, server *harness.Server, namespace string) (harness.Session, error) {
@@ -87,7 +97,7 @@ func open(ctx context.Context, server *harness.Server, namespace string) (harnes
 		versions: map[int16]int16{}, brokers: map[int32]string{}, topicIDs: map[string][][16]byte{},
 		groups: map[string]bool{}, settings: map[string]bool{}, members: map[string]*member{},
 		producers: map[string]*producer{}, aliases: map[any]string{}, bound: map[string]string{},
-		fetchSessions: map[string]fetchSession{},
+		fetchSessions: map[string]fetchSession{}, logins: map[string]string{},
 	}
 	return s, s.learnCluster()
 }
@@ -120,6 +130,7 @@ func (s *session) Close() {
 	for group := range s.groups {
 		ask[kmsg.Response](s, s.coordinator(groupCoordinator, group), &kmsg.DeleteGroupsRequest{Groups: []string{group}})
 	}
+	s.removeAccess()
 	for conn := range maps.Values(s.conns) {
 		conn.Close()
 	}
@@ -255,7 +266,7 @@ func assign(v reflect.Value, text string) {
 // call sends a step's request. If no response comes, it returns an empty one, and the failure as the step's answer.
 func call[R kmsg.Response](s *session, client string, to route, req kmsg.Request) (resp R, failure []string) {
 	s.prepare(req)
-	got, err := s.send(client, to, req)
+	got, err := s.send(s.asUser(client), to, req)
 	if err != nil {
 		return req.ResponseKind().(R), []string{err.Error()}
 	}

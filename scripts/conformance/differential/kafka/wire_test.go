@@ -36,6 +36,10 @@ func (s *session) connect(l link) (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
+		if err := s.logIn(conn, l.client); err != nil {
+			conn.Close()
+			return nil, err
+		}
 		s.conns[l] = conn
 	}
 	return s.conns[l], nil
