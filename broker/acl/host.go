@@ -60,10 +60,15 @@ func (p *hostPattern) covers(client string) bool {
 	return err == nil && addr.Unmap() == p.addr
 }
 
-// contains reports whether a client's address is in the pattern's network, whatever its IPv6 zone.
+// contains reports whether a client's address is in the pattern's network, whatever its IPv6 zone. The checks of a will
+// have no address, and pass the host of another entry instead, which can be a network.
 func (p *hostPattern) contains(client string) bool {
 	if client == "" { // The caller has no address, and the parser's error would allocate.
 		return false
+	}
+	if strings.Contains(client, "/") {
+		inner, err := netip.ParsePrefix(client)
+		return err == nil && inner.Bits() >= p.network.Bits() && p.network.Contains(inner.Addr())
 	}
 	client, _, _ = strings.Cut(client, "%")
 	addr, err := netip.ParseAddr(client)

@@ -14,9 +14,12 @@ func TestAWillNeedsThePermissionFromSomeHost(t *testing.T) {
 	r := NewRules([]api.ACL{
 		entry("any/#", "*", api.Allow), entry("any/denied", "*", api.Deny), entry("any/there", "10.0.0.2", api.Deny),
 		entry("one/#", "10.0.0.1", api.Allow), entry("one/denied", "10.0.0.1", api.Deny),
+		entry("net/#", "10.1.0.0/16", api.Allow), entry("net/denied", "10.0.0.0/8", api.Deny),
+		entry("net/part", "10.1.0.0/24", api.Deny),
 	}, nil)
 	for topic, want := range map[string]bool{
 		"any/a": true, "any/there": true, "one/a": true, "any/denied": false, "one/denied": false, "other": false,
+		"net/a": true, "net/part": true, "net/denied": false,
 	} {
 		if r.AllowsWill("ada", topic) != want || r.AllowsWill("bob", topic) {
 			t.Errorf("%s: want %t for ada, and false for bob", topic, want)
