@@ -43,7 +43,7 @@ func (o *aclOptions) register(fs *pflag.FlagSet) {
 		"MQTT topic filter, in which a level %u is the user name; * for all")
 	fs.BoolVar(&o.cluster, "cluster", false, "use the cluster as the resource")
 	fs.BoolVar(&o.prefix, "prefixed", false, "treat the resource name as a prefix")
-	fs.Var(cli.NewOnceValue(&o.host), "host", "client IP address")
+	fs.Var(cli.NewOnceValue(&o.host), "host", "client IP address or CIDR network")
 	fs.BoolVar(&o.deny, "deny", false, "deny instead of allow; deny takes precedence")
 }
 
