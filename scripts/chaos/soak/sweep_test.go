@@ -11,7 +11,7 @@ import (
 )
 
 func TestSweepCoversEveryPair(t *testing.T) {
-	const seed, trialsMax = 1, 170
+	const seed, trialsMax = 1, 180
 	all, _ := parseChoice("")
 	space := newSpace(all)
 	wanted, err := situationsIn(space)

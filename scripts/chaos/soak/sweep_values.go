@@ -21,7 +21,7 @@ type trial struct {
 	memoryLimit        int64    // 0: none
 	volume, tls, mixed bool
 	events             []event // one of them is drawn from the seed
-	moves              bool    // the event moves the applications to a second cluster
+	moves              bool    // the event starts the applications again, as on a second cluster
 	seed               uint64
 }
 
@@ -120,6 +120,7 @@ var dimensions = []dimension{
 		eventValue("stall", "disk-.*|cpu-.*", needRoot("ip", "strace")),
 		moveValue("restore", (*soak).restore),
 		moveValue("switchover", (*soak).switchOver),
+		moveValue("recovery", (*soak).recoverQuorum),
 	}},
 }
 
@@ -177,7 +178,7 @@ func eventValue(name, pattern string, needs func() error) value {
 	return value{name, func(t *trial) { t.events = events }, needs}
 }
 
-// moveValue stands for an event of trial_moves.go. The schedule lacks those, because they stop the applications.
+// moveValue stands for an event that stops the applications, and that the schedule therefore lacks.
 func moveValue(name string, play func(*soak, context.Context) error) value {
 	return value{name: name, set: func(t *trial) { t.events, t.moves = []event{{name: name, play: play}}, true }}
 }

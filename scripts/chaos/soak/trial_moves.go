@@ -37,10 +37,7 @@ func (s *soak) restore(ctx context.Context) error {
 	if err := s.stopReaders(ctx); err != nil {
 		return err
 	}
-	var rewinds []func()
-	for _, f := range s.flows {
-		rewinds = append(rewinds, f.ledger.mark())
-	}
+	rewind := s.markLedgers()
 	s.logf("  taking a backup")
 	var backup client.Backup
 	err := eventuallyPatient(ctx, func(ctx context.Context) (err error) {
@@ -53,9 +50,7 @@ func (s *soak) restore(ctx context.Context) error {
 	if err := s.stopFlows(ctx); err != nil {
 		return err
 	}
-	for _, rewind := range rewinds {
-		rewind()
-	}
+	rewind()
 	s.kill(s.members...)
 	if err := s.startOther(ctx, backup.ID); err != nil {
 		return err
@@ -63,7 +58,24 @@ func (s *soak) restore(ctx context.Context) error {
 	if err := s.moveFlows(ctx); err != nil {
 		return err
 	}
-	err = eventually(ctx, func(ctx context.Context) error { return s.admin.ResumeRetention(ctx, "") })
+	return s.resumeRetention(ctx)
+}
+
+// markLedgers returns a function after which the flows may lose what was acknowledged between the two calls.
+func (s *soak) markLedgers() (rewind func()) {
+	var rewinds []func()
+	for _, f := range s.flows {
+		rewinds = append(rewinds, f.ledger.mark())
+	}
+	return func() {
+		for _, rewind := range rewinds {
+			rewind()
+		}
+	}
+}
+
+func (s *soak) resumeRetention(ctx context.Context) error {
+	err := eventually(ctx, func(ctx context.Context) error { return s.admin.ResumeRetention(ctx, "") })
 	if err != nil {
 		return fmt.Errorf("resuming retention: %w", err)
 	}
@@ -202,8 +214,13 @@ func (s *soak) moveFlows(ctx context.Context) error {
 			return err
 		}
 	}
+	return s.resumeFlows()
+}
+
+// resumeFlows stores further messages in the cluster of the run, and then starts the flows there.
+func (s *soak) resumeFlows() error {
 	return s.eachFlow(func(f *flow) error {
-		f.cluster = second
+		f.cluster = s.cluster
 		if err := f.storeUnread(); err != nil {
 			return err
 		}
