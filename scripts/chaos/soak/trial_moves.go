@@ -84,6 +84,9 @@ func (s *soak) resumeRetention(ctx context.Context) error {
 
 // switchOver mirrors the cluster to a new one, and promotes that. Nothing that was acknowledged may be lost.
 func (s *soak) switchOver(ctx context.Context) error {
+	if err := s.eachFlow((*flow).retainForMirror); err != nil {
+		return err
+	}
 	if err := s.startOther(ctx, ""); err != nil {
 		return err
 	}
@@ -268,6 +271,17 @@ func (f *flow) halt(ctx context.Context) error {
 	defer f.mu.Unlock()
 	f.firstDelivery = time.Time{}
 	return nil
+}
+
+// retainForMirror lifts a retention that is shorter than the mirror's first copy, which would stop the mirror.
+func (f *flow) retainForMirror() error {
+	if f.shape != &unsettledLog {
+		return nil
+	}
+	return eventually(f.ctx, func(ctx context.Context) error {
+		_, err := f.admin.AlterTopic(ctx, f.name, map[string]string{"retention.bytes": "-1"}, nil)
+		return err
+	})
 }
 
 func (f *flow) storeUnread() error {
