@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 
 	"github.com/flotilla-log/flotilla/client"
 )
@@ -31,7 +32,7 @@ func (s *soak) recoverQuorum(ctx context.Context) error {
 	request := client.RecoverRequest{Execute: true}
 	for _, i := range lost {
 		request.Lost = append(request.Lost, int32(i+1))
-		if err := os.RemoveAll(s.procs.Dir(i)); err != nil {
+		if err := emptyDir(s.procs.Dir(i)); err != nil {
 			return err
 		}
 	}
@@ -49,4 +50,13 @@ func (s *soak) recoverQuorum(ctx context.Context) error {
 		return err
 	}
 	return eventually(ctx, s.healthy)
+}
+
+// emptyDir keeps the directory itself, which can be the mount point of a volume.
+func emptyDir(dir string) error {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
+	}
+	return err
 }
