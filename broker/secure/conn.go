@@ -135,7 +135,7 @@ func (c *Conn) begin() error {
 }
 
 // Known implements api.Conn.
-func (c *Conn) Known() { c.pending.LoggedIn() }
+func (c *Conn) Known() { c.pending.Leave() }
 
 // anonymous reports whether the client needs no login, because it came without TLS to a cluster that is still open.
 func (c *Conn) anonymous() bool { return c.plaintext.Load() && c.l.identity.mode != Require }

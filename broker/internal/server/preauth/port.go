@@ -18,9 +18,6 @@ const (
 	// Grace is how long a connection keeps its slot while others wait. Without it, many clients that reconnect together
 	// would close one another's connections, and none would finish its login.
 	Grace = 2 * time.Second
-	// BusyGrace replaces Grace for a connection that has begun its handshake, while other clients complete their logins.
-	// Logins are slow if many share the processors, and evicting them would only repeat their work.
-	BusyGrace = 10 * time.Second
 	// SilentGrace replaces Grace during a flood, for a connection that has not begun its TLS handshake.
 	SilentGrace = 200 * time.Millisecond
 	// floodMemory is how long a port counts as flooded after it has evicted a connection.
@@ -47,10 +44,9 @@ type Port struct {
 	accepting bool       // the goroutine is running
 	evicted   time.Time  // the last eviction
 
-	mu        sync.Mutex
-	slots     list.List // of *Slot, oldest first
-	waiting   waitingLine
-	lastLogin time.Time
+	mu      sync.Mutex
+	slots   list.List // of *Slot, oldest first
+	waiting waitingLine
 }
 
 type accepted struct {
@@ -60,7 +56,7 @@ type accepted struct {
 
 // Slot is the place of one connection that a Port serves.
 type Slot struct {
-	// Conn may be closed by the Port at any time before LoggedIn or Leave.
+	// Conn may be closed by the Port at any time before Leave.
 	Conn net.Conn
 
 	port    *Port
@@ -104,23 +100,17 @@ func (p *Port) evict() (victim net.Conn) {
 	now := time.Now()
 	for e := p.slots.Front(); e != nil; e = e.Next() {
 		slot := e.Value.(*Slot)
-		if now.Sub(slot.since) >= p.grace(slot, now) {
+		grace := Grace
+		if p.flooded(now) && !slot.spoke.Load() {
+			grace = SilentGrace
+		}
+		if now.Sub(slot.since) >= grace {
 			p.remove(slot)
 			p.evicted = now
 			return slot.Conn
 		}
 	}
 	return nil
-}
-
-func (p *Port) grace(s *Slot, now time.Time) time.Duration {
-	switch spoke := s.spoke.Load(); {
-	case spoke && now.Sub(p.lastLogin) < Grace:
-		return BusyGrace
-	case !spoke && p.flooded(now):
-		return SilentGrace
-	}
-	return Grace
 }
 
 func (p *Port) flooded(now time.Time) bool { return now.Sub(p.evicted) < floodMemory }
@@ -230,21 +220,13 @@ func (p *Port) Usage() (served, waiting int) {
 // Spoke records that the client has begun its TLS handshake, or its protocol where TLS is optional.
 func (s *Slot) Spoke() { s.spoke.Store(true) }
 
-// LoggedIn gives up the slot when the client has authenticated. It may be called repeatedly.
-func (s *Slot) LoggedIn() { s.leave(true) }
-
-// Leave gives up the slot when the connection is closed. It may be called repeatedly.
-func (s *Slot) Leave() { s.leave(false) }
-
-func (s *Slot) leave(loggedIn bool) {
+// Leave gives up the slot, when the client has authenticated or the connection is closed. It may be called repeatedly.
+func (s *Slot) Leave() {
 	if s.left.Load() {
 		return
 	}
 	s.port.mu.Lock()
 	defer s.port.mu.Unlock()
-	if loggedIn {
-		s.port.lastLogin = time.Now()
-	}
 	s.port.remove(s)
 	select {
 	case s.port.freed <- struct{}{}:

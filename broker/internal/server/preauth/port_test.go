@@ -79,7 +79,7 @@ func serve(t *testing.T, warning *pool.Warning) (backlog, *Port) {
 			if c.login > 0 {
 				time.AfterFunc(c.login, func() {
 					c.loggedIn.Store(!c.closed.Load())
-					slot.LoggedIn()
+					slot.Leave()
 				})
 			}
 		}
@@ -139,55 +139,6 @@ func TestReconnectStormLosesNoConnection(t *testing.T) {
 	})
 }
 
-// The broker hashes one password after the other, so that most logins take longer than Grace.
-func TestSlowLoginsLoseNoConnection(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const hashing = 3 * Grace / ConnsPerPort
-		queue, _ := serve(t, nil)
-		var clients []*client
-		for i := range 20 * ConnsPerPort {
-			clients = append(clients, queue.connect(1, 1, true, time.Duration(min(i+1, ConnsPerPort))*hashing)...)
-		}
-		pass(time.Duration(len(clients)) * hashing)
-		if _, loggedIn, closed := count(clients); loggedIn != len(clients) {
-			t.Errorf("%d have logged in, and %d were closed", loggedIn, closed)
-		}
-	})
-}
-
-func TestLoginsProtectOthersOnlyUntilBusyGrace(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		queue, _ := serve(t, nil)
-		stalled := queue.connect(ConnsPerPort-1, 1, true, 0)
-		honest := queue.connect(WaitingPerPort, 2, true, Grace/2)
-		pass(BusyGrace + Grace)
-		if _, _, closed := count(stalled); closed != len(stalled) {
-			t.Errorf("%d stalled connections were closed", closed)
-		}
-		if _, _, closed := count(honest); closed != 0 {
-			t.Errorf("%d honest clients were closed", closed)
-		}
-	})
-}
-
-// The logins of the honest clients must not let the flood keep its slots.
-func TestLastingFloodDelaysEachClientByOneGrace(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const login, every = Grace / 40, Grace / 20
-		queue, _ := serve(t, nil)
-		var honest []*client
-		for i := range 300 {
-			queue.connect(ConnsPerPort/2, 1, true, 0)
-			honest = append(honest, queue.connect(1, 2, true, login)...)
-			pass(every)
-			due := honest[:max(0, i-int(Grace*5/4/every))]
-			if _, loggedIn, _ := count(due); loggedIn != len(due) {
-				t.Fatalf("%d of the first %d honest clients have logged in", loggedIn, len(due))
-			}
-		}
-	})
-}
-
 func TestFloodLetsOthersIn(t *testing.T) {
 	for name, c := range map[string]struct {
 		flood  int
@@ -209,6 +160,22 @@ func TestFloodLetsOthersIn(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Healthy clients get through the last free slot, which must not make the port wait longer for the stalled ones.
+func TestLoginsDoNotProtectStalledHandshakes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		queue, _ := serve(t, nil)
+		stalled := queue.connect(ConnsPerPort-1, 1, true, 0)
+		honest := queue.connect(ConnsPerPort, 2, true, Grace/10)
+		pass(Grace * 3 / 2)
+		if _, _, closed := count(stalled); closed == 0 {
+			t.Error("no stalled connection was closed")
+		}
+		if _, loggedIn, _ := count(honest); loggedIn != len(honest) {
+			t.Errorf("%d honest clients have logged in", loggedIn)
+		}
+	})
 }
 
 func TestCloseEndsWaitingConnections(t *testing.T) {
