@@ -14,7 +14,10 @@ def say(line: object) -> None:
 
 
 def consume(reader: int, topic: str, settings: dict[str, str], task_seconds: int) -> None:
-    consumer = Consumer({**settings, "group.id": f"{topic}-{reader}", "auto.offset.reset": "earliest"})
+    # By default, close() commits the offset of a prefetched transaction marker, and so skips records. It does on Kafka too.
+    has_markers = settings.get("isolation.level") == "read_committed"
+    consumer = Consumer({**settings, "group.id": f"{topic}-{reader}", "auto.offset.reset": "earliest",
+                         "enable.auto.offset.store": not has_markers})
     consumer.subscribe([topic])
     while not stopping.is_set():
         message = consumer.poll(1)
@@ -23,6 +26,8 @@ def consume(reader: int, topic: str, settings: dict[str, str], task_seconds: int
         if message.error():
             say(message.error())
             continue
+        if has_markers:
+            consumer.store_offsets(message)
         label = message.value()[:20].split()[0].decode()
         say(f"received {reader} {label} {message.partition()}@{message.offset()}")
         if task_seconds:
