@@ -207,7 +207,6 @@ var openToAll = map[string]string{
 	"ApiVersions":                    "says what is spoken",
 	"SASLHandshake":                  "is how to log in",
 	"SASLAuthenticate":               "the same",
-	"AlterReplicaLogDirs":            "does nothing, whatever is asked for",
 }
 
 // A client with a certificate, whom nobody has allowed anything, makes every request of every front end. All are
