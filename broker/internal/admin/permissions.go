@@ -67,8 +67,11 @@ func (ad *Admin) CreateACLs(ctx context.Context, acls []api.ACL) []error {
 			errs[i] = api.Errorf(api.CodeInvalidRequest, "ACLs on subjects need feature level %d", feature.Schemas)
 		} else if a.Type == api.ResourceMQTTTopic && ad.node.Level() < feature.MQTT {
 			errs[i] = api.Errorf(api.CodeInvalidRequest, "ACLs on MQTT topics need feature level %d", feature.MQTT)
-		} else if errs[i] = cmp.Or(acl.Check(a), acl.CheckNetwork(a.Host)); errs[i] == nil {
-			good = append(good, a)
+		} else {
+			errs[i] = cmp.Or(acl.Check(a), acl.CheckNetwork(a.Host))
+			if errs[i] == nil {
+				good = append(good, a)
+			}
 		}
 	}
 	if len(good) == 0 {

@@ -75,7 +75,8 @@ var scenarios = []scenario{
 	{brokers: 3, rows: []row{{"logins", (*trial).logins}}, configure: (*trial).secure},
 	{brokers: 3, configure: (*trial).withStore, prepare: (*trial).fillArchive,
 		rows: []row{{"tiered", (*trial).tiered}, {"backup", (*trial).backup}, {"mirror", (*trial).mirror}}},
-	{brokers: 3, configure: (*trial).withStore, prepare: (*trial).fillArchive, rows: []row{{"recovery", (*trial).recovery}}},
+	{brokers: 3, configure: (*trial).withStore, prepare: (*trial).fillArchive,
+		rows: []row{{"recovery", (*trial).recovery}}},
 }
 
 func rowNames() (names []string) {

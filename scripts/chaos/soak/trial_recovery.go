@@ -11,8 +11,8 @@ import (
 )
 
 // recoverQuorum loses the disks of all brokers but one, and continues by the steps of the manual. As in trial_moves.go,
-// the readers stop first and leave unread messages. They must get those, and the new ones behind the gap in the offsets.
-// Only what was acknowledged in the last seconds before the loss may be missing.
+// the readers stop first and leave unread messages. They must get those, and the new ones behind the gap in the
+// offsets. Only what was acknowledged in the last seconds before the loss may be missing.
 func (s *soak) recoverQuorum(ctx context.Context) error {
 	survivor := s.members[s.trial.seed/replicas%replicas] // seed%replicas is the broker of the other release
 	lost := without(s.members, survivor)

@@ -53,7 +53,8 @@ func startKafkas(t *testing.T) *harness.Server {
 // startFlotillas runs a cluster for each server of startKafkas. Both have a folder as their object store.
 func startFlotillas(t *testing.T) *harness.Server {
 	server, dir := harness.StartDev(t), t.TempDir()
-	server.Addrs["secured"] = harness.StartDev(t, "--secure", "--plaintext-listeners", "kafka", "--dir", dir).Addrs["kafka"]
+	secured := harness.StartDev(t, "--secure", "--plaintext-listeners", "kafka", "--dir", dir)
+	server.Addrs["secured"] = secured.Addrs["kafka"]
 	for _, command := range []string{"cluster settings " + harness.FixedLeaders, "user set " + superUser} {
 		args := append(strings.Fields(command), "--config", filepath.Join(dir, "clients", "flotilla.yaml"))
 		cmd := exec.Command(server.Facts["binary"], args...)
