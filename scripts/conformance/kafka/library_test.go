@@ -12,7 +12,7 @@ import (
 // version returns the version of a module that go.mod requires.
 func version(t *testing.T, module string) string {
 	t.Helper()
-	mod, err := os.ReadFile("go.mod")
+	mod, err := os.ReadFile("../go.mod")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -97,15 +97,21 @@ func TestTargetsTestTheirPackages(t *testing.T) {
 		cmd := exec.CommandContext(t.Context(), "make", "-n", "-C", repository, target, "GO=true", "VERSION=", "COMMIT=")
 		cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
 		recipe, err := cmd.CombinedOutput()
-		module := moduleOf(dir)
-		command := regexp.QuoteMeta(module) + ` (.* )?test `
-		if dir != module { // the go command tests the module's root by default
-			command += `(.* )?\.(/\.\.\.|` + regexp.QuoteMeta(strings.TrimPrefix(dir, module)) + `)\s`
-		}
-		if err != nil || !regexp.MustCompile(command).Match(recipe) {
+		if err != nil || !testCommand(dir).Match(recipe) {
 			t.Errorf("make %s does not test %s: %v\n%s", target, dir, err, recipe)
 		}
 	}
+}
+
+// testCommand matches a go command that tests dir. It runs in dir, or in a folder above it within the same module.
+func testCommand(dir string) *regexp.Regexp {
+	commands := []string{regexp.QuoteMeta(dir) + ` (.* )?test `}
+	for from, module := dir, moduleOf(dir); from != module; {
+		from = path.Dir(from)
+		below := regexp.QuoteMeta(strings.TrimPrefix(dir, from))
+		commands = append(commands, regexp.QuoteMeta(from)+` (.* )?test (.* )?\.(/\.\.\.|`+below+`)\s`)
+	}
+	return regexp.MustCompile(strings.Join(commands, "|"))
 }
 
 func moduleOf(dir string) string {
