@@ -16,10 +16,10 @@ const (
 	wideValue = 1_000_000            // bytes of each record
 	wideStep  = 32                   // records under way at a time
 	wideOwed  = int64(3_000_000_000) // bytes, at most, that the broker misses
+	victim    = brokers - 1          // the broker that is away
 )
 
-// away kills a broker, writes large records to many partitions for a third of the time, and lets the broker come back:
-// the others have to send it all of that, from many partitions at the same time.
+// away kills a broker, and writes large records to many partitions for a third of a phase's time.
 func (r *rig) away(ctx context.Context) error {
 	c, err := client.New(r.cluster.Addrs())
 	if err != nil {
@@ -30,7 +30,6 @@ func (r *rig) away(ctx context.Context) error {
 		client.TopicSpec{Name: wideTopic, Partitions: wide, ReplicationFactor: brokers}); err != nil {
 		return err
 	}
-	const victim = brokers - 1
 	r.gone.Store(victim + 1)
 	r.cluster.Kill(victim)
 	writing, cancel := context.WithTimeout(ctx, r.options.phase/3)
@@ -40,6 +39,11 @@ func (r *rig) away(ctx context.Context) error {
 		return err
 	}
 	fmt.Fprintf(r.out, "  %.1f GB on %d partitions to catch up on\n", float64(owed)/1e9, wide)
+	return nil
+}
+
+// catchUp starts the broker that was away. The others send it what it has missed, from many partitions at a time.
+func (r *rig) catchUp(ctx context.Context) error {
 	if err := r.cluster.Start(ctx, victim); err != nil {
 		return err
 	}

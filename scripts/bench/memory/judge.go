@@ -18,12 +18,13 @@ const (
 var errGrows = errors.New("memory grows")
 
 // judge prints a phase and fails it if memory grew between its second and its last third, or reached the bound.
-func (r *rig) judge(name string, samples []float64) error {
+func (r *rig) judge(name string, prepared, samples []float64) error {
 	if len(samples) < 6 {
 		return fmt.Errorf("only %d samples", len(samples))
 	}
 	third := len(samples) / 3
-	second, last, most := middle(samples[third:2*third]), middle(samples[2*third:]), slices.Max(samples)
+	second, last := middle(samples[third:2*third]), middle(samples[2*third:])
+	most := slices.Max(slices.Concat(prepared, samples))
 	fmt.Fprintf(r.out, "%-44s %10.0f %10.0f %10.0f %10.0f\n", name, samples[0], second, last, most)
 	if last > second*growth+slack {
 		return fmt.Errorf("%w: from %.0f to %.0f MB", errGrows, second, last)

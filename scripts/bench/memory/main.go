@@ -65,20 +65,20 @@ func run(ctx context.Context, o options, out io.Writer) (err error) {
 		"last third", "max")
 	var errs []error
 	for _, p := range []struct {
-		name string
-		load func(ctx context.Context) error
+		name          string
+		prepare, load func(ctx context.Context) error
 	}{
-		{"idle", func(ctx context.Context) error { <-ctx.Done(); return nil }},
-		{fmt.Sprintf("%d connections", 2*o.connections), r.connect},
-		{fmt.Sprintf("%d producers that outrun the disk", o.producers), r.produce},
-		{fmt.Sprintf("%d consumers from the beginning", o.consumers), r.consume},
-		{fmt.Sprintf("%d slow consumers, and producers", o.consumers), r.both},
-		{fmt.Sprintf("a broker is away, and catches up on %d", wide), r.away},
+		{"idle", nil, func(ctx context.Context) error { <-ctx.Done(); return nil }},
+		{fmt.Sprintf("%d connections", 2*o.connections), nil, r.connect},
+		{fmt.Sprintf("%d producers that outrun the disk", o.producers), nil, r.produce},
+		{fmt.Sprintf("%d consumers from the beginning", o.consumers), nil, r.consume},
+		{fmt.Sprintf("%d slow consumers, and producers", o.consumers), nil, r.both},
+		{fmt.Sprintf("a broker is away, and catches up on %d", wide), r.away, r.catchUp},
 	} {
 		if !strings.Contains(p.name, o.only) {
 			continue
 		}
-		if err := r.phase(ctx, p.name, p.load); err != nil {
+		if err := r.phase(ctx, p.name, p.prepare, p.load); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", p.name, err))
 		}
 	}
@@ -94,8 +94,26 @@ type rig struct {
 	gone    atomic.Int64 // the broker that does not run, counted from 1; 0: all do
 }
 
-// phase runs a load and samples memory four times a second.
-func (r *rig) phase(ctx context.Context, name string, load func(context.Context) error) error {
+// phase runs prepare, which may be nil, and then load. Only the bound applies to prepare: it is another load, so a
+// difference between the two would not show growth.
+func (r *rig) phase(ctx context.Context, name string, prepare, load func(context.Context) error) error {
+	var prepared []float64
+	var err error
+	if prepare != nil {
+		prepared, err = r.sample(ctx, prepare)
+	}
+	if err != nil {
+		return err
+	}
+	samples, err := r.sample(ctx, load)
+	if err != nil {
+		return err
+	}
+	return r.judge(name, prepared, samples)
+}
+
+// sample runs a load and samples memory four times a second.
+func (r *rig) sample(ctx context.Context, load func(context.Context) error) ([]float64, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.options.phase)
 	defer cancel()
 	done := make(chan error, 1)
@@ -106,17 +124,13 @@ func (r *rig) phase(ctx context.Context, name string, load func(context.Context)
 		case <-tick.C:
 			rss, err := r.largest()
 			if err != nil {
-				return err
+				return nil, err
 			}
 			samples = append(samples, rss)
-			continue
 		case err := <-done:
 			tick.Stop()
-			if err != nil {
-				return err
-			}
+			return samples, err
 		}
-		return r.judge(name, samples)
 	}
 }
 
