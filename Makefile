@@ -445,33 +445,32 @@ $(NIGHTLY:%=nightly-%): nightly-%:
 	@GO='$(GO)' ./scripts/verify/nightly $*
 
 ##@ Measure
-.PHONY: bench bench-aged bench-console bench-counts bench-declare bench-peers bench-queues bench-tables bench-tiering bench-mirror memory recovery schedule scale scale-calibrate pgo
+.PHONY: bench-aged bench-peers bench-queues bench-mirror memory scale scale-calibrate pgo
 
-bench: build ## Benchmark three brokers and write CPU profiles to bin/profiles
-	@$(GO) build -o bin/bench ./scripts/bench/local
-	@./bin/bench -flotilla bin/flotilla -profiles bin/profiles $(ARGS)
+AGED = $(GO) build -o bin/aged ./scripts/bench/aged && ./bin/aged -flotilla bin/flotilla
 
-bench-aged: build ## Measure a broker with 4 TB, 20,000 groups and long histories, at two sizes; ARGS=-h for more
+bench-aged: build ## Measure a broker with 4 TB, 20,000 groups and long histories, or a single feature; ARGS=-h for more
 	@test -d bin/jms-jars || ! command -v mvn >/dev/null || mvn -q -B -f scripts/conformance/jms/pom.xml \
 		dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/bin/jms-jars'
 	@test -d bin/kinesis-kcl || ! command -v mvn >/dev/null || mvn -q -B -f scripts/conformance/kinesis/kcl.xml \
 		dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/bin/kinesis-kcl'
 	@test -d bin/kinesis-moto || ! test -d bin/kinesis-kcl || python3 -m pip install --quiet --disable-pip-version-check \
 		--target bin/kinesis-moto --requirement scripts/conformance/kinesis/dynamodb.txt
-	@$(GO) build -o bin/aged ./scripts/bench/aged
-	@./bin/aged -flotilla bin/flotilla $(ARGS)
+	@$(AGED) $(ARGS)
 
-bench-console: build ## Time each page of the console with 10,000 topics and 100,000 subscriptions; ARGS=-h for more
-	@$(GO) build -o bin/benchconsole ./scripts/bench/console
-	@./bin/benchconsole -flotilla bin/flotilla $(ARGS)
-
-bench-counts: build ## Count the system calls, context switches and allocations per batch; ARGS=-h for more
-	@$(GO) build -o bin/counts ./scripts/bench/counts
-	@./bin/counts -flotilla bin/flotilla $(ARGS)
-
-bench-declare: build ## Time the declaration of the first and the 2,000th durable AMQP queue
-	@$(GO) build -o bin/declare ./scripts/bench/declare
-	@./bin/declare -flotilla bin/flotilla $(ARGS)
+# These released targets are aliases for optional rows of bench-aged. In ARGS, -trickle selects the row flush.
+AGED_ALIASES := bench bench-console bench-counts bench-declare bench-tables bench-tiering recovery schedule
+.PHONY: $(AGED_ALIASES)
+bench: ROWS = cli -profiles bin/profiles
+bench-console: ROWS = console
+bench-counts: ROWS = counts
+bench-declare: ROWS = declare
+bench-tables: ROWS = table-backlog,table-latency
+bench-tiering: ROWS = tiering
+recovery: ROWS = restart -timeout 330s
+schedule: ROWS = schedule
+$(AGED_ALIASES): build
+	@$(AGED) -sizes 1 -rows $(ROWS) $(patsubst -trickle,-rows flush,$(ARGS))
 
 bench-peers: build ## Benchmark against NATS JetStream and Apache Kafka; ARGS=-quick: Kafka and the baselines, in 16 minutes
 	cd scripts/bench/peers && $(GO) build -o ../../../bin/nats-server github.com/nats-io/nats-server/v2 && $(GO) build -o ../../../bin/benchpeers .
@@ -481,14 +480,6 @@ bench-queues: build ## Benchmark queues against RabbitMQ (Debian: apt install ra
 	cd scripts/bench/peers && $(GO) build -o ../../../bin/nats-server github.com/nats-io/nats-server/v2 && $(GO) build -o ../../../bin/benchpeers .
 	@./bin/benchpeers -queues -flotilla bin/flotilla -nats bin/nats-server $(ARGS)
 
-bench-tables: build ## Measure the conversion to Iceberg tables, its memory, and its effect on produce latency; ARGS=-h for more
-	@$(GO) build -o bin/benchtables ./scripts/bench/tables
-	@./bin/benchtables -flotilla bin/flotilla $(ARGS)
-
-bench-tiering: build ## Benchmark tiered storage and backups on SeaweedFS; ARGS='-mib 512 -rounds 3'
-	@$(GO) build -o bin/benchtiering ./scripts/bench/tiering
-	@weed=$$(./scripts/verify/seaweedfs) && ./bin/benchtiering -flotilla bin/flotilla -weed "$$weed" $(ARGS)
-
 bench-mirror: build ## Compare a mirror's throughput and lag with MirrorMaker 2 (needs Java and 10 GB of disk)
 	@./scripts/conformance/kafka/setup
 	@$(MIRROR_TEST) -run '^$$' -bench . -benchtime 1x $(ARGS)
@@ -496,14 +487,6 @@ bench-mirror: build ## Compare a mirror's throughput and lag with MirrorMaker 2 
 memory: build ## Check that broker memory stays flat under load, 2,000 connections and lagging consumers
 	@$(GO) build -o bin/memory ./scripts/bench/memory
 	@./bin/memory -flotilla bin/flotilla $(ARGS)
-
-recovery: build ## Measure creation of 5,000 partitions, and recovery after a clean stop and after SIGKILL
-	@$(GO) build -o bin/recovery ./scripts/bench/recovery
-	@./bin/recovery -flotilla bin/flotilla $(ARGS)
-
-schedule: build ## Measure the lateness of delayed messages while a million others are scheduled
-	@$(GO) build -o bin/schedule ./scripts/bench/schedule
-	@./bin/schedule -flotilla bin/flotilla $(ARGS)
 
 scale: check-go ## Simulate failures of 100 brokers with 100,000 partitions; ARGS='-brokers 30 -partitions 30000'
 	$(GO) test -count=1 -timeout 0 -v ./broker/internal/testkit/scalesim -run '^TestScale$$' -scale $(ARGS)

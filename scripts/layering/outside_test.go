@@ -11,7 +11,7 @@ import (
 var outside = map[string][]string{
 	"github.com/twmb/franz-go/pkg/kgo": {"cmd/flotilla/internal/benchcmd", "cmd/flotilla/internal/kafkacheck",
 		"scripts/verify/kubernetes", "broker/brokertest/sim",
-		"scripts/verify/streams", "scripts/bench/aged", "scripts/bench/counts", "broker/internal/mirror/source"},
+		"scripts/verify/streams", "scripts/bench/aged", "broker/internal/mirror/source"},
 }
 
 func TestOutsideModulesAreForFew(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/flotilla-log/flotilla/scripts/measure"
@@ -59,11 +60,39 @@ func (t *trial) profile(ctx context.Context, page, name string) error {
 	if t.profiles == "" {
 		return t.cluster.Profile(ctx, 0, page, os.DevNull)
 	}
-	if err := os.MkdirAll(t.profiles, 0o755); err != nil {
+	return t.cluster.Profile(ctx, 0, page, t.profileFile(name))
+}
+
+func (t *trial) profileFile(name string) string {
+	return filepath.Join(t.profiles, strings.ReplaceAll(fmt.Sprintf("%s-%s-%s.pprof", t.row, t.column, name), " ", "-"))
+}
+
+// profiled runs a step. If -profiles is set, it keeps two profiles of each broker: of its CPU time for a period from
+// the step's start, and of its allocations until the step's end.
+func (t *trial) profiled(ctx context.Context, name string, period time.Duration, step func() error) error {
+	if t.profiles == "" {
+		return step()
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	brokers := len(t.cluster.Addrs())
+	save := func(page, kind string) error {
+		return each(brokers, brokers, func(i int) error {
+			return poll(ctx, 10*time.Millisecond, func() (bool, error) {
+				err := t.cluster.Profile(ctx, i, page, t.profileFile(fmt.Sprintf("%s-%s-%d", name, kind, i+1)))
+				if errors.Is(err, syscall.ECONNREFUSED) { // the step may be what starts the broker
+					return false, nil
+				}
+				return true, err
+			})
+		})
+	}
+	cpu := make(chan error, 1)
+	go func() { cpu <- save(fmt.Sprint("profile?seconds=", max(1, int(period.Seconds()))), "cpu") }()
+	if err := step(); err != nil {
 		return err
 	}
-	name = fmt.Sprintf("%s-%g-%s.pprof", t.row, t.size, strings.ReplaceAll(name, " ", "-"))
-	return t.cluster.Profile(ctx, 0, page, filepath.Join(t.profiles, name))
+	return errors.Join(<-cpu, save("allocs", "allocs"))
 }
 
 // noteHeld records the first broker's live heap and stacks, and its descriptors.

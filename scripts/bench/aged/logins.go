@@ -50,6 +50,13 @@ func (t *trial) secure(config *procs.Config) error {
 	return err
 }
 
+func (t *trial) secureIfAsked(config *procs.Config) error {
+	if !t.secured {
+		return nil
+	}
+	return t.secure(config)
+}
+
 func userName(i int) string { return fmt.Sprint("user-", i) }
 
 // logins connects all clients at once, and has all of them connect again at once when a broker is killed.

@@ -60,6 +60,7 @@ func (t *trial) messagesDir() string {
 type cost struct {
 	took, cpu time.Duration
 	read      float64 // bytes, from files and sockets
+	resident  float64 // bytes, at the end
 }
 
 func (t *trial) costOf(step func() error) (cost, error) {
@@ -72,10 +73,10 @@ func (t *trial) costOf(step func() error) (cost, error) {
 		return cost{}, err
 	}
 	after, err := t.used()
-	return cost{time.Since(began), after.cpu - before.cpu, after.read - before.read}, err
+	return cost{time.Since(began), after.cpu - before.cpu, after.read - before.read, after.resident}, err
 }
 
-// used returns the CPU time and the reads of all brokers since their starts.
+// used returns the CPU time and the reads of all brokers since their starts, and their memory.
 func (t *trial) used() (sum cost, _ error) {
 	for _, pid := range t.pids() {
 		usage, err := procs.UsageOf(pid)
@@ -84,6 +85,7 @@ func (t *trial) used() (sum cost, _ error) {
 		}
 		sum.cpu += usage.CPU
 		sum.read += float64(usage.Read)
+		sum.resident += float64(usage.RSS)
 	}
 	return sum, nil
 }

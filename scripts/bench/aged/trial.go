@@ -7,6 +7,9 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -20,11 +23,14 @@ import (
 type trial struct {
 	options
 	size    float64
+	column  string // of the report
 	row     string
 	report  *report
 	cluster *procs.Cluster
 	client  *client.Client
 	admin   *client.Admin
+	// unlimited is set if the brokers have no memory limit.
+	unlimited bool
 	// sealedEnd is the offset up to which every partition of oldTopic can be read; 0 on other clusters.
 	sealedEnd int64
 	scratch   string // a directory that ends with the trial
@@ -34,12 +40,18 @@ type trial struct {
 }
 
 func (t *trial) play(ctx context.Context, s scenario) (err error) {
+	if s.brokers == 0 {
+		return s.rows[0].run(t, ctx)
+	}
 	ctx, cancel := context.WithTimeout(ctx, t.timeout)
 	defer cancel()
 	if t.real.pid != 0 {
 		return s.rows[0].run(t, ctx)
 	}
-	flags := append([]string{"--memory-limit", fmt.Sprintf("%dMiB", t.limitMiB)}, s.flags...)
+	flags := slices.Concat(s.flags, strings.Fields(t.brokerFlags))
+	if !t.unlimited {
+		flags = append([]string{"--memory-limit", fmt.Sprintf("%dMiB", t.limitMiB)}, flags...)
+	}
 	config := procs.Config{Binary: t.binary, Brokers: s.brokers, Extra: flags, Kafka: true, Metrics: true,
 		Listeners: s.listeners}
 	t.scratch, err = os.MkdirTemp("", "flotilla-aged-")
@@ -73,6 +85,15 @@ func (t *trial) play(ctx context.Context, s scenario) (err error) {
 		}
 	}
 	return nil
+}
+
+// onNewCluster runs a part of the current row on the cluster that s describes. The part's name follows that of the row
+// in the report, unless it is empty.
+func (t *trial) onNewCluster(ctx context.Context, s scenario, part row) error {
+	part.name = strings.TrimSpace(t.row + " " + part.name)
+	s.rows = []row{part}
+	inner := *t
+	return inner.play(ctx, s)
 }
 
 // scaled returns the trial's part of a number.
@@ -113,6 +134,52 @@ func (t *trial) startBroker(ctx context.Context, broker int) error {
 		return fmt.Errorf("%w: %s", err, out)
 	}
 	return nil
+}
+
+// killAll ends all brokers at the same moment, with SIGKILL.
+func (t *trial) killAll() (err error) {
+	for i := range t.cluster.Addrs() {
+		err = errors.Join(err, t.cluster.Signal(i, syscall.SIGKILL))
+	}
+	for i := range t.cluster.Addrs() {
+		t.cluster.Kill(i)
+	}
+	return err
+}
+
+// sendRecords produces records with the Go client's defaults, and waits for all answers. Other goroutines call
+// acknowledged, which may be nil.
+func (t *trial) sendRecords(
+	ctx context.Context, count int, next func(i int) *client.Record, acknowledged func(i int),
+) error {
+	p, err := t.client.NewProducer()
+	if err != nil {
+		return err
+	}
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	for i := 0; i < count && ctx.Err() == nil; i++ {
+		p.ProduceAsync(ctx, next(i), func(_ *client.Record, err error) {
+			if err != nil {
+				fail(err)
+			} else if acknowledged != nil {
+				acknowledged(i)
+			}
+		})
+	}
+	return errors.Join(p.Close(ctx), context.Cause(ctx))
+}
+
+// poll calls done until it returns true or an error.
+func poll(ctx context.Context, interval time.Duration, done func() (bool, error)) error {
+	for {
+		if ok, err := done(); ok || err != nil {
+			return err
+		}
+		if err := measure.Pause(ctx, interval); err != nil {
+			return err
+		}
+	}
 }
 
 // until repeats an attempt until it succeeds.

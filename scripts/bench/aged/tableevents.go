@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	recordBytes = 1024
+	recordBytes = 1024 // also in the rows counts and tiering
 	// A record has an ID, a time, and groups of fields. Each has a long, a double, one of 100 labels, and free text.
-	groups = 5
+	fieldGroups = 5
 	// corpusBytes is far more than a compressor's window, so that texts do not repeat within it.
 	corpusBytes = 64 << 20
 )
@@ -23,7 +23,7 @@ func schemaText() string {
 	var text strings.Builder
 	text.WriteString(`{"type": "record", "name": "Event", "fields": [{"name": "id", "type": "long"},
 		{"name": "at", "type": {"type": "long", "logicalType": "timestamp-millis"}}`)
-	for i := range groups {
+	for i := range fieldGroups {
 		fmt.Fprintf(&text, `, {"name": "count%[1]d", "type": "long"}, {"name": "price%[1]d", "type": "double"},
 			{"name": "label%[1]d", "type": "string"}, {"name": "text%[1]d", "type": "string"}`, i)
 	}
@@ -60,7 +60,7 @@ func (e *events) next() []byte {
 	value := schemaid.Append(make([]byte, 0, recordBytes), schemaid.ID{Number: e.schemaID}, nil)
 	value = binary.AppendVarint(value, e.count) // Go's signed varints are Avro's
 	value = binary.AppendVarint(value, time.Now().UnixMilli())
-	for left := groups; left > 0; left-- {
+	for left := fieldGroups; left > 0; left-- {
 		end := len(value) + (recordBytes-len(value))/left
 		value = binary.AppendVarint(value, e.random.Int64N(1e6))
 		value = binary.LittleEndian.AppendUint64(value, math.Float64bits(float64(e.random.IntN(1e5))/100))

@@ -14,33 +14,33 @@ import (
 // systemCallID holds the number of the tracepoint at the entry of every system call, if tracefs is mounted.
 const systemCallID = "/sys/kernel/tracing/events/raw_syscalls/sys_enter/id"
 
-// event is one of the kernel's performance counters, for all threads of some processes.
-type event struct{ fds []int }
+// counter is one of the kernel's performance counters, for all threads of some processes.
+type counter struct{ fds []int }
 
-// openEvents opens the counters that the machine has and that this user may read, by the names of their measures.
-func openEvents(pids []int) map[string]*event {
+// openCounters opens the counters that the machine has and that this user may read, by the names of their figures.
+func openCounters(pids []int) map[string]*counter {
 	wanted := map[string]unix.PerfEventAttr{
-		switches:     {Type: unix.PERF_TYPE_SOFTWARE, Config: unix.PERF_COUNT_SW_CONTEXT_SWITCHES},
-		instructions: {Type: unix.PERF_TYPE_HARDWARE, Config: unix.PERF_COUNT_HW_INSTRUCTIONS},
+		"Context switches": {Type: unix.PERF_TYPE_SOFTWARE, Config: unix.PERF_COUNT_SW_CONTEXT_SWITCHES},
+		"Instructions":     {Type: unix.PERF_TYPE_HARDWARE, Config: unix.PERF_COUNT_HW_INSTRUCTIONS},
 	}
 	text, _ := os.ReadFile(systemCallID) // without the file there is no number
 	if id, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64); err == nil {
-		wanted[systemCalls] = unix.PerfEventAttr{Type: unix.PERF_TYPE_TRACEPOINT, Config: id}
+		wanted["System calls"] = unix.PerfEventAttr{Type: unix.PERF_TYPE_TRACEPOINT, Config: id}
 	}
-	events := map[string]*event{}
+	counters := map[string]*counter{}
 	for name, attr := range wanted {
-		e := &event{}
-		if err := e.open(attr, pids); err != nil {
-			e.close()
+		c := &counter{}
+		if err := c.open(attr, pids); err != nil {
+			c.close()
 			continue
 		}
-		events[name] = e
+		counters[name] = c
 	}
-	return events
+	return counters
 }
 
 // open attaches the counter to each thread. Threads that start later inherit it.
-func (e *event) open(attr unix.PerfEventAttr, pids []int) error {
+func (c *counter) open(attr unix.PerfEventAttr, pids []int) error {
 	attr.Size, attr.Bits = uint32(unsafe.Sizeof(attr)), unix.PerfBitInherit
 	for _, pid := range pids {
 		threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
@@ -56,15 +56,15 @@ func (e *event) open(attr unix.PerfEventAttr, pids []int) error {
 			if err != nil {
 				return err
 			}
-			e.fds = append(e.fds, fd)
+			c.fds = append(c.fds, fd)
 		}
 	}
 	return nil
 }
 
-func (e *event) read() (sum uint64, err error) {
+func (c *counter) read() (sum uint64, err error) {
 	var count [8]byte
-	for _, fd := range e.fds {
+	for _, fd := range c.fds {
 		if _, err := unix.Read(fd, count[:]); err != nil {
 			return 0, fmt.Errorf("reading a performance counter: %w", err)
 		}
@@ -73,8 +73,8 @@ func (e *event) read() (sum uint64, err error) {
 	return sum, nil
 }
 
-func (e *event) close() {
-	for _, fd := range e.fds {
+func (c *counter) close() {
+	for _, fd := range c.fds {
 		_ = unix.Close(fd)
 	}
 }
