@@ -103,8 +103,7 @@ func TestFirstSendToFullDisk(t *testing.T) {
 	for _, resumed := range s.resumptions {
 		s.ok(resumed())
 	}
-	s.ok(unanswered.write([]byte("DISCONNECT\nreceipt:1\n\n\x00")))
-	s.ok(unanswered.expect("RECEIPT"))
+	s.ok(unanswered.Request("DISCONNECT\n\n"))
 	for _, p := range append([]firstSend{{name: "stomp-unanswered", stored: 2}}, firstSends...) {
 		if p.stored == 0 {
 			continue

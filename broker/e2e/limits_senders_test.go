@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
@@ -201,7 +202,7 @@ func amqp10Sender(s *sendTrial, name string) func() error {
 	return func() error { return sender.Send(s.sendContext(), amqp10.NewMessage([]byte("x")), nil) }
 }
 
-// senderSocket is the connection of a protocol for which the module has no client.
+// senderSocket gives each write, and the answer to it, the time sendTimeout.
 type senderSocket struct {
 	net.Conn
 	in *bufio.Reader
@@ -214,9 +215,12 @@ func (s *sendTrial) dial(protocol string) senderSocket {
 	return senderSocket{conn, bufio.NewReader(conn)}
 }
 
-// write starts the timeout for the answer.
-func (c senderSocket) write(b []byte) error {
+func (c senderSocket) Write(b []byte) (int, error) {
 	_ = c.SetDeadline(time.Now().Add(sendTimeout))
+	return c.Conn.Write(b)
+}
+
+func (c senderSocket) write(b []byte) error {
 	_, err := c.Write(b)
 	return err
 }
@@ -260,29 +264,20 @@ func openWireSender(s *sendTrial, name string) func() error {
 	}
 }
 
-type stompSocket struct{ senderSocket }
+type stompSocket struct{ *stomp.Conn }
 
 func stompConnection(s *sendTrial) stompSocket {
-	c := stompSocket{s.dial("stomp")}
-	s.ok(c.write([]byte("CONNECT\naccept-version:1.2\n\n\x00")))
-	s.ok(c.expect("CONNECTED"))
-	return c
-}
-
-func (c stompSocket) expect(command string) error {
-	frame, err := c.in.ReadString(0)
-	if err == nil && !strings.HasPrefix(strings.TrimSpace(frame), command) {
-		return errors.New(frame)
-	}
-	return err
+	c, err := stomp.Connect(s.dial("stomp"), "", "", "")
+	s.ok(err)
+	return stompSocket{c}
 }
 
 func (c stompSocket) send(queue string, receipt bool) error {
-	head := "SEND\ndestination:/queue/" + queue
+	frame := "SEND\ndestination:/queue/" + queue + "\n\nx"
 	if !receipt {
-		return c.write([]byte(head + "\n\nx\x00"))
+		return c.Send(frame)
 	}
-	return errors.Join(c.write([]byte(head+"\nreceipt:1\n\nx\x00")), c.expect("RECEIPT"))
+	return c.Request(frame)
 }
 
 func stompSender(s *sendTrial, name string) func() error {

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/json"
 	"fmt"
@@ -19,6 +18,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
@@ -254,18 +254,10 @@ func (s subSuite) stomp(n int, headers ...string) (bodies []string) {
 	s.must(err)
 	defer conn.Close()
 	s.must(conn.SetDeadline(time.Now().Add(brokertest.Patience)))
-	s.ok(io.WriteString(conn,
-		"CONNECT\naccept-version:1.2\n\n\x00SUBSCRIBE\nid:s\n"+strings.Join(headers, "\n")+"\n\n\x00"))
-	for in := bufio.NewReader(conn); len(bodies) < n; {
-		frame, err := in.ReadString(0)
-		s.must(err)
-		head, body, _ := strings.Cut(strings.Trim(frame, "\n\x00"), "\n\n")
-		if strings.HasPrefix(head, "ERROR") {
-			s.Fatal(frame)
-		}
-		if strings.HasPrefix(head, "MESSAGE") {
-			bodies = append(bodies, body)
-		}
-	}
+	c, err := stomp.Connect(conn, "", "", "")
+	s.must(err)
+	s.must(c.Send("SUBSCRIBE\nid:s\n" + strings.Join(headers, "\n") + "\n\n"))
+	bodies, err = c.Bodies(n)
+	s.must(err)
 	return bodies
 }

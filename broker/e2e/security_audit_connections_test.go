@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"bufio"
 	"crypto/tls"
 	"fmt"
 	"io"
@@ -19,6 +18,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/audit"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
 	"github.com/flotilla-log/flotilla/client"
 )
@@ -103,7 +103,7 @@ func TestAuditExplainsRefusedConnections(t *testing.T) {
 		"AMQP", "User:ada", "REFUSED", "vhost /", "no permission and no ACL")
 	expect(openVHost("missing", s.adminTLS, &amqp091.ExternalAuth{}),
 		"AMQP", "User:broker-1", "NOT_FOUND", "vhost missing", "not found")
-	expect(send("stomp", "CONNECT\naccept-version:1.2\nlogin:ada\npasscode:"+adaPassword+"\n\n\x00"),
+	expect(send("stomp", stomp.Login("ada", adaPassword, "")),
 		"STOMP", "User:ada", "REFUSED", "vhost /", "no permission and no ACL")
 	expect(send("openwire", openWireGreeting("ada", adaPassword)),
 		"OPENWIRE", "User:ada", "REFUSED", "vhost /", "no permission and no ACL")
@@ -125,14 +125,9 @@ func TestAuditExplainsRefusedConnections(t *testing.T) {
 	holder, err := tls.Dial("tcp", s.Broker(1).Addr("stomp"), s.adminTLS)
 	s.must(err)
 	defer holder.Close()
-	const connectAsTill = "CONNECT\naccept-version:1.2\nclient-id:till\n\n\x00"
-	_, err = io.WriteString(holder, connectAsTill)
+	_, err = stomp.Connect(holder, "", "", "till")
 	s.must(err)
-	answer, err := bufio.NewReader(holder).ReadString('\n')
-	if answer != "CONNECTED\n" {
-		t.Fatalf("the first client with its ID got %q, %v", answer, err)
-	}
-	expect(sendAs(s.adminTLS, "stomp", connectAsTill),
+	expect(sendAs(s.adminTLS, "stomp", stomp.Login("", "", "till")),
 		"STOMP", "User:broker-1", "RESOURCE_LOCKED", "client-id till", "already connected")
 
 	const amqp10WithoutSASL = "AMQP\x00\x01\x00\x00"

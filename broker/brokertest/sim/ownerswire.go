@@ -1,18 +1,16 @@
 package sim
 
 import (
-	"bufio"
 	"context"
 	"fmt"
-	"io"
 	"net"
-	"strings"
 	"time"
 
 	"github.com/eclipse/paho.golang/packets"
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 )
 
@@ -115,26 +113,13 @@ func (c contender) takeMQTTClientID(ctx context.Context) (func(), error) {
 	return func() { _, _ = packets.ReadPacket(socket) }, nil
 }
 
-// askSTOMP sends frames, and fails unless the next one from the broker has a command.
-func askSTOMP(socket net.Conn, in *bufio.Reader, frames, command string) error {
-	if _, err := io.WriteString(socket, frames); err != nil {
-		return err
-	}
-	got, err := in.ReadString(0)
-	if err == nil && !strings.HasPrefix(strings.TrimSpace(got), command) {
-		return fmt.Errorf("got %q instead of %s", got, command)
-	}
-	return err
-}
-
 func (c contender) takeJMSClientID(ctx context.Context) (func(), error) {
 	socket, err := c.dial(ctx, stompPort)
 	if err != nil {
 		return nil, err
 	}
-	in := bufio.NewReader(socket)
-	err = askSTOMP(socket, in, "CONNECT\naccept-version:1.2\nclient-id:"+c.name+"\n\n\x00", "CONNECTED")
-	return func() { _, _ = in.ReadString(0) }, err
+	conn, err := stomp.Connect(socket, "", "", c.name)
+	return func() { _, _ = conn.Next() }, err
 }
 
 // takeJMSConsumer sends a message to itself, which it does not acknowledge. A rival gets that of the owner first.
@@ -143,17 +128,24 @@ func (c contender) takeJMSConsumer(ctx context.Context) (func(), error) {
 	if err != nil {
 		return nil, err
 	}
-	in, destination := bufio.NewReader(socket), "destination:/queue/"+c.name+"\n"
-	if err := askSTOMP(socket, in, "CONNECT\naccept-version:1.2\n\n\x00", "CONNECTED"); err != nil {
+	conn, err := stomp.Connect(socket, "", "", "")
+	if err != nil {
 		return nil, err
 	}
-	frames := "SUBSCRIBE\nid:1\nack:client\nactivemq.exclusive:true\n" + destination + "\n\x00" +
-		"SEND\npersistent:true\n" + destination + "\n\x00"
+	to := "destination:/queue/" + c.name + "\n\n"
+	err = conn.Send("SUBSCRIBE\nid:1\nack:client\nactivemq.exclusive:true\n"+to, "SEND\npersistent:true\n"+to)
+	if err != nil {
+		return nil, err
+	}
 	untilClosed := func() {
-		for askSTOMP(socket, in, "", "MESSAGE") == nil {
+		for {
+			if _, err := conn.Receive(); err != nil {
+				return
+			}
 		}
 	}
-	return untilClosed, askSTOMP(socket, in, frames, "MESSAGE")
+	_, err = conn.Receive()
+	return untilClosed, err
 }
 
 // leader returns the broker that a Pulsar client finds from the contender's.

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"encoding/binary"
@@ -24,6 +23,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
@@ -250,10 +250,9 @@ func connectingMQTT(h *holder, _ string) func() error {
 }
 
 func connectingSTOMP(h *holder, listener string) func() error {
-	conn := h.dial(listener, h.certificate)
-	c := &stompClient{t: h.trial, conn: conn, in: bufio.NewReader(conn)}
-	h.note(c.ask("CONNECT|accept-version:1.2|login:" + h.login() + "|passcode:" + h.secret() + "|"))
-	return h.reading(c.in)
+	c, err := stomp.Connect(h.dial(listener, h.certificate), h.login(), h.secret(), "")
+	h.note(refusal[*stomp.Refusal](h.trial, err))
+	return h.reading(c.In)
 }
 
 func connectingOpenWire(h *holder, listener string) func() error {

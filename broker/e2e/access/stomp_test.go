@@ -1,14 +1,11 @@
 package access
 
 import (
-	"bufio"
 	"crypto/tls"
-	"errors"
-	"io"
-	"net"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 )
 
 var stompWays = ways{listener: "stomp", in: []path{
@@ -54,65 +51,36 @@ var stompWays = ways{listener: "stomp", in: []path{
 	}},
 }}
 
-// stompClient takes a frame on one line, with "|" between its command, its headers and its body.
-type stompClient struct {
-	t        *trial
-	conn     net.Conn
-	in       *bufio.Reader
-	messages []string // those that arrived before a receipt
-}
-
-func (t *trial) openSTOMP(config *tls.Config) (*stompClient, error) {
-	conn := t.dial("stomp", config)
-	c := &stompClient{t: t, conn: conn, in: bufio.NewReader(conn)}
-	frame := "CONNECT|accept-version:1.2|"
+func (t *trial) openSTOMP(config *tls.Config) (*stomp.Conn, error) {
+	var user, password string
 	if t.sendsPassword(config) {
-		frame += "login:" + t.plain.user + "|passcode:" + t.plain.password + "|"
+		user, password = t.plain.user, t.plain.password
 	}
-	return c, c.ask(frame)
+	c, err := stomp.Connect(t.dial("stomp", config), user, password, "")
+	return c, refusal[*stomp.Refusal](t, err)
 }
 
-func (t *trial) dialSTOMP(config *tls.Config) *stompClient {
+func (t *trial) dialSTOMP(config *tls.Config) *stomp.Conn {
 	c, err := t.openSTOMP(config)
 	must(t.T, err)
 	return c
 }
 
-func (c *stompClient) read() (string, error) {
-	frame, err := c.in.ReadString(0)
-	must(c.t.T, err)
-	frame = strings.TrimLeft(frame, "\n")
-	if strings.HasPrefix(frame, "ERROR") {
-		return "", errors.New(frame)
-	}
-	return frame, nil
-}
-
-// ask waits for the broker's answer.
-func (c *stompClient) ask(frame string) error {
-	i := strings.LastIndex(frame, "|")
-	_, err := io.WriteString(c.conn, strings.ReplaceAll(frame[:i], "|", "\n")+"\nreceipt:r\n\n"+frame[i+1:]+"\x00")
-	must(c.t.T, err)
-	for {
-		reply, err := c.read()
-		if !strings.HasPrefix(reply, "MESSAGE") {
-			return err
-		}
-		c.messages = append(c.messages, reply)
-	}
-}
-
+// frame takes the notation of stomp.Line, and waits for the receipt.
 func (t *trial) frame(frame string) {
 	if t.failure == nil {
-		t.note(t.stomp().ask(frame))
+		t.note(refusal[*stomp.Refusal](t, t.stomp().Request(stomp.Line(frame))))
 	}
 }
 
 func (t *trial) awaitFrame() {
-	c := t.stomp()
-	if !t.hasMessage(strings.Join(c.messages, "")) {
-		t.receiveEventually(func() (any, error) { return c.read() })
-	}
+	t.receiveEventually(func() (any, error) {
+		m, err := t.stomp().Receive()
+		if err != nil {
+			return nil, refusal[*stomp.Refusal](t, err)
+		}
+		return m, nil
+	})
 }
 
 func (t *trial) expand(template string) string {
@@ -150,8 +118,8 @@ func (t *trial) queue() string {
 
 func (t *trial) subscribeAsRoot(to string) {
 	root := t.dialSTOMP(t.broker.root)
-	must(t.T, root.ask("SUBSCRIBE|id:s|destination:"+to+"|"))
-	must(t.T, root.ask("DISCONNECT|"))
+	must(t.T, root.Request(stomp.Line("SUBSCRIBE|id:s|destination:"+to+"|")))
+	must(t.T, root.Request(stomp.Line("DISCONNECT|")))
 }
 
 // foreignSubscription returns the topic that stores a new durable subscription of the administrator.

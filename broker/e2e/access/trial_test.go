@@ -20,6 +20,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/secure"
 	"github.com/flotilla-log/flotilla/client"
@@ -87,7 +88,7 @@ type trial struct {
 	plain       plainLogin
 	// These connect at their first use.
 	amqp, rootAMQP func() *channel
-	stomp          func() *stompClient
+	stomp          func() *stomp.Conn
 	grpc           func() *grpc.ClientConn
 	rootMQTT       func() *device
 
@@ -106,7 +107,7 @@ func (b *securedBroker) newTrial(test *testing.T, p path, kind kinds, operation 
 	t.certificate = loadTLS(test, dir)
 	t.amqp = once(func() *channel { return t.dialAMQP(t.certificate) })
 	t.rootAMQP = once(func() *channel { return t.dialAMQP(b.root) })
-	t.stomp = once(func() *stompClient { return t.dialSTOMP(t.certificate) })
+	t.stomp = once(func() *stomp.Conn { return t.dialSTOMP(t.certificate) })
 	t.grpc = once(func() *grpc.ClientConn { return t.dialGRPC("grpc", t.certificate) })
 	t.rootMQTT = once(t.dialRootMQTT)
 
@@ -170,6 +171,14 @@ func errorOf[V any](_ V, err error) error { return err }
 func (t *trial) upcoming() string { return fmt.Sprintf("message-%d-end", t.moves+1) }
 
 func encoded(body string) string { return base64.StdEncoding.EncodeToString([]byte(body)) }
+
+// refusal returns an error of the type that a client has for the broker's refusals. Any other error fails the test.
+func refusal[E error](t *trial, err error) error {
+	if _, refused := errors.AsType[E](err); !refused {
+		must(t.T, err)
+	}
+	return err
+}
 
 // hasMessage reports whether a reply contains the message that is being moved.
 func (t *trial) hasMessage(reply string) bool {

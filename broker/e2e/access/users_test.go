@@ -15,6 +15,7 @@ import (
 	"github.com/rabbitmq/amqp091-go"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/mqadmin"
 	"github.com/flotilla-log/flotilla/broker/internal/ops/account"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
@@ -238,7 +239,7 @@ func connectionsNeedAPermission(root manager) {
 	must(root.T, err)
 	defer socket.Close()
 	must(root.T, socket.SetDeadline(time.Now().Add(patience)))
-	must(root.T, errorOf(io.WriteString(socket, "CONNECT\naccept-version:1.2\nlogin:permitted\npasscode:secret\n\n\x00")))
+	must(root.T, errorOf(io.WriteString(socket, stomp.Login("permitted", "secret", ""))))
 	if reply, err := io.ReadAll(socket); !strings.Contains(string(reply), "access to vhost '/' refused") {
 		root.Errorf("STOMP: %q, %v", reply, err)
 	}

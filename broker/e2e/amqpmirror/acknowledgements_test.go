@@ -1,51 +1,20 @@
 package amqpmirror
 
 import (
-	"bufio"
-	"io"
-	"net"
-	"regexp"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/broker/internal/testkit/inspect"
 )
-
-// session is a STOMP connection that is used one frame at a time.
-type session struct {
-	*site
-	conn net.Conn
-	in   *bufio.Reader
-}
-
-func (s *site) session() session {
-	conn, err := net.Dial("tcp", s.b.Addr("stomp"))
-	s.must(err)
-	s.Cleanup(func() { conn.Close() })
-	s.must(conn.SetDeadline(time.Now().Add(brokertest.Patience)))
-	x := session{s, conn, bufio.NewReader(conn)}
-	x.write("CONNECT\naccept-version:1.2\nclient-id:app\n")
-	x.read()
-	return x
-}
-
-func (x session) write(head string) { x.ok(io.WriteString(x.conn, head+"\n\x00")) }
-
-func (x session) read() string {
-	frame, err := x.in.ReadString(0)
-	x.must(err)
-	return strings.Trim(frame, "\n\x00")
-}
 
 func TestAcknowledgementThatASwitchoverDropsIsNotConfirmed(t *testing.T) {
 	east, west := start(t), start(t)
 	east.queue("jobs", nil, "")
 	east.publish("", "jobs", "job", true)
 	worker := east.session()
-	worker.write("SUBSCRIBE\nid:s\ndestination:/queue/jobs\nack:client-individual\n")
-	id := regexp.MustCompile(`\nack:(.*)`).FindStringSubmatch(worker.read())[1]
+	east.must(worker.Send("SUBSCRIBE\nid:s\ndestination:/queue/jobs\nack:client-individual\n\n"))
+	job, err := worker.Receive()
+	east.must(err)
 	west.follow(east, linkName, ".*")
 	west.awaitRounds()
 
@@ -60,13 +29,13 @@ func TestAcknowledgementThatASwitchoverDropsIsNotConfirmed(t *testing.T) {
 		}
 		return false
 	})
-	worker.write("ACK\nid:" + id + "\nreceipt:r\n")
+	east.must(worker.Send("ACK\nid:" + job.Header("ack") + "\nreceipt:r\n\n"))
 	west.holdFinal.Store(false)
 	west.must(<-done)
 
 	west.expect("jobs", "job")
-	if answer := worker.read(); !strings.HasPrefix(answer, "ERROR") {
-		t.Errorf("the message was delivered again, and its acknowledgement got %q", answer)
+	if _, err := worker.Expect("ERROR"); err != nil {
+		t.Errorf("the message was delivered again, and the answer to its acknowledgement: %v", err)
 	}
 }
 
@@ -76,9 +45,9 @@ func TestUnsubscribingAtAMirrorNamesTheReason(t *testing.T) {
 	east.subscribe()
 	west.follow(east, linkName, ".*")
 	west.awaitRounds()
-	x := west.session()
-	x.write("UNSUBSCRIBE\nid:s\nactivemq.subscriptionName:red\nreceipt:r\n")
-	if answer := x.read(); !strings.HasPrefix(answer, "ERROR") || !strings.Contains(answer, "belongs to mirror") {
+	answer, err := west.session().Ask("UNSUBSCRIBE\nid:s\nactivemq.subscriptionName:red\n\n")
+	west.must(err)
+	if answer.Command != "ERROR" || !strings.Contains(answer.Body, "belongs to mirror") {
 		t.Errorf("got %q", answer)
 	}
 }

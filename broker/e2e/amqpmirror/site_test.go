@@ -1,12 +1,10 @@
 package amqpmirror
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"strings"
@@ -18,6 +16,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	"github.com/flotilla-log/flotilla/broker/internal/mirror"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/testkit/inspect"
@@ -260,35 +259,31 @@ func (s *site) expect(queue string, bodies ...string) {
 	s.must(ch.Close())
 }
 
-// stomp sends a frame on a new connection. It waits for the receipt and for n messages, and returns their bodies.
-func (s *site) stomp(command, rest string, n int) (bodies []string) {
+// session opens a STOMP connection with the client ID "app".
+func (s *site) session() *stomp.Conn {
 	s.Helper()
-	conn, err := net.Dial("tcp", s.b.Addr("stomp"))
+	socket, err := net.Dial("tcp", s.b.Addr("stomp"))
 	s.must(err)
-	defer conn.Close()
-	s.must(conn.SetDeadline(time.Now().Add(brokertest.Patience)))
-	s.ok(io.WriteString(conn,
-		"CONNECT\naccept-version:1.2\nclient-id:app\n\n\x00"+command+"\nreceipt:r\n"+rest+"\x00"))
-	in := bufio.NewReader(conn)
-	readReceipt := func(messages int) {
-		for received := false; !received || len(bodies) < messages; {
-			frame, err := in.ReadString(0)
-			s.must(err)
-			head, body, _ := strings.Cut(strings.Trim(frame, "\n\x00"), "\n\n")
-			switch name, _, _ := strings.Cut(head, "\n"); name {
-			case "ERROR":
-				s.Fatal(frame)
-			case "MESSAGE":
-				bodies = append(bodies, body)
-			case "RECEIPT":
-				received = true
-			}
-		}
-	}
-	readReceipt(n)
-	s.ok(io.WriteString(conn, "DISCONNECT\nreceipt:d\n\n\x00"))
-	readReceipt(0)
-	return bodies
+	s.Cleanup(func() { _ = socket.Close() })
+	s.must(socket.SetDeadline(time.Now().Add(brokertest.Patience)))
+	c, err := stomp.Connect(socket, "", "", "app")
+	s.must(err)
+	return c
+}
+
+// stomp sends a frame on a new connection, and waits for the receipt and for n messages. It returns the bodies of all
+// messages that arrive before the end of the connection.
+func (s *site) stomp(command, rest string, n int) []string {
+	s.Helper()
+	c := s.session()
+	defer c.Close()
+	s.must(c.Request(command + "\n" + rest))
+	bodies, err := c.Bodies(n)
+	s.must(err)
+	s.must(c.Request("DISCONNECT\n\n"))
+	surplus, err := c.Bodies(c.Kept())
+	s.must(err)
+	return append(bodies, surplus...)
 }
 
 // subscribe resumes a durable JMS subscription with a selector, and expects messages.

@@ -1,8 +1,7 @@
 package amqpstreams
 
 import (
-	"bufio"
-	"io"
+	"fmt"
 	"net"
 	"strings"
 	"time"
@@ -10,6 +9,7 @@ import (
 	amqp10 "github.com/Azure/go-amqp"
 
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 )
 
 func (s suite) session() *amqp10.Session {
@@ -72,38 +72,41 @@ func testAMQP10(s suite) {
 	}
 }
 
-// stomp sends frames whose lines are separated by "|", and returns the replies up to the first that contains a text.
+// stomp sends frames in the notation of stomp.Line, and returns the replies up to the first that contains a text.
 func (s suite) stomp(until string, frames ...string) (replies string) {
 	s.Helper()
 	conn, err := net.Dial("tcp", s.c.Broker(3).Addr("stomp"))
 	s.must(err)
 	defer conn.Close()
 	s.must(conn.SetDeadline(time.Now().Add(brokertest.Patience)))
-	text := "CONNECT|accept-version:1.2||\x00" + strings.Join(frames, "\x00") + "\x00"
-	s.ok(io.WriteString(conn, strings.ReplaceAll(text, "|", "\n")))
-	for in := bufio.NewReader(conn); !strings.Contains(replies, until); {
-		frame, err := in.ReadString(0)
+	c, err := stomp.Connect(conn, "", "", "")
+	s.must(err)
+	for _, frame := range frames {
+		s.must(c.Send(stomp.Line(frame)))
+	}
+	for !strings.Contains(replies, until) {
+		frame, err := c.Next()
 		if err != nil {
 			s.Fatalf("no %q in %q: %v", until, replies, err)
 		}
-		replies += frame
+		replies += fmt.Sprint(frame)
 	}
 	return replies
 }
 
 func testSTOMP(s suite) {
 	const subscribe = "SUBSCRIBE|id:1|destination:/queue/simple|"
-	s.stomp("RECEIPT", "SEND|destination:/queue/simple|x-queue-type:stream|x-max-age:1D||early",
-		"SEND|destination:/queue/simple|receipt:r||late")
+	s.stomp("RECEIPT", "SEND|destination:/queue/simple|x-queue-type:stream|x-max-age:1D|early",
+		"SEND|destination:/queue/simple|receipt:r|late")
 	s.awaitSetting("simple", "retention.ms", "86400000")
-	got := s.stomp("late", subscribe+"ack:client|x-stream-offset:offset=1||")
-	if strings.Contains(got, "early") || !strings.Contains(got, "x-stream-offset:1\n") {
+	got := s.stomp("late", subscribe+"ack:client|x-stream-offset:offset=1|")
+	if strings.Contains(got, "early") || !strings.Contains(got, "[x-stream-offset 1]") {
 		s.Errorf("got %q", got)
 	}
-	s.stomp("--as-queue", subscribe+"ack:client||")
-	s.stomp("--as-queue", subscribe+"x-stream-offset:first||")
+	s.stomp("--as-queue", subscribe+"ack:client|")
+	s.stomp("--as-queue", subscribe+"x-stream-offset:first|")
 
 	s.c.CreateTopic("shadowed", 1, 3)
-	s.stomp("volatile", "SUBSCRIBE|id:1|destination:/queue/shadowed|auto-delete:true||",
-		"SEND|destination:/queue/shadowed||volatile")
+	s.stomp("volatile", "SUBSCRIBE|id:1|destination:/queue/shadowed|auto-delete:true|",
+		"SEND|destination:/queue/shadowed|volatile")
 }

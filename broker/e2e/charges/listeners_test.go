@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/amqp10/codec"
 )
 
@@ -19,6 +20,8 @@ type peer struct {
 	*fixture
 	conn net.Conn
 	in   *bufio.Reader
+
+	stomp *stomp.Conn // only after a login with that protocol
 }
 
 func (f *fixture) dial(listener string) *peer {
@@ -26,7 +29,7 @@ func (f *fixture) dial(listener string) *peer {
 	f.must(err)
 	f.Cleanup(func() { _ = conn.Close() })
 	f.must(conn.SetDeadline(time.Now().Add(brokertest.Patience)))
-	return &peer{f, conn, bufio.NewReader(conn)}
+	return &peer{fixture: f, conn: conn, in: bufio.NewReader(conn)}
 }
 
 func (p *peer) write(text string) { p.must(errorOf(io.WriteString(p.conn, text))) }
@@ -91,17 +94,14 @@ func (f *fixture) dialAMQP10() *peer {
 // frame sends a frame of STOMP, and waits for its receipt.
 func (p *peer) frame(lines ...string) {
 	p.Helper()
-	p.write(strings.Join(lines, "\n") + "\nreceipt:r\n\n\x00")
-	reply, err := p.in.ReadString(0)
-	p.must(err)
-	if strings.Contains(reply, "ERROR") {
-		p.Fatal(reply)
-	}
+	p.must(p.stomp.Request(strings.Join(lines, "\n") + "\n\n"))
 }
 
 func (f *fixture) dialSTOMP() *peer {
 	p := f.dial("stomp")
-	p.frame("CONNECT", "accept-version:1.2")
+	c, err := stomp.Connect(p.conn, "", "", "")
+	p.must(err)
+	p.stomp = c
 	return p
 }
 

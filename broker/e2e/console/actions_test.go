@@ -1,11 +1,9 @@
 package console
 
 import (
-	"bufio"
 	"encoding/json"
 	"fmt"
 	"html"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -18,6 +16,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/audit"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	web "github.com/flotilla-log/flotilla/broker/internal/frontend/console"
 	"github.com/flotilla-log/flotilla/client"
 )
@@ -142,9 +141,7 @@ func onlyBackup(s suite) []string {
 }
 
 func connectionToClose(s suite) []string {
-	nc := dialListener(s.root(), "stomp")
-	s.ok(io.WriteString(nc, "CONNECT\naccept-version:1.2\nhost:/\n\n\x00"))
-	s.ok(bufio.NewReader(nc).ReadString(0))
+	s.ok(stomp.Connect(dialListener(s.root(), "stomp"), "", "", ""))
 	return []string{"id", openConnection(s, client.ClientConnectionFilter{Protocol: "stomp"}).ID}
 }
 

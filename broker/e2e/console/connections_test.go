@@ -1,7 +1,6 @@
 package console
 
 import (
-	"bufio"
 	"bytes"
 	"crypto/tls"
 	"fmt"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/client"
 )
@@ -137,13 +137,11 @@ func testMQTTConnection(s suite) {
 }
 
 func testSTOMPConnection(s suite) {
-	nc := dialListener(s.root(), "stomp")
-	s.ok(io.WriteString(nc, "CONNECT\naccept-version:1.2\nhost:/\nclient-id:conns-stomp\n\n\x00"))
-	in := bufio.NewReader(nc)
-	s.ok(in.ReadString(0))
+	conn, err := stomp.Connect(dialListener(s.root(), "stomp"), "", "", "conns-stomp")
+	s.must(err)
 	c := openConnection(s, client.ClientConnectionFilter{Protocol: "stomp", Find: "conns-stomp"})
 	s.ok(s.admin.CloseClientConnection(s.Context(), c.ID, "maintenance"))
-	if frame, err := in.ReadString(0); !strings.Contains(frame, "ERROR") || !strings.Contains(frame, "maintenance") {
+	if frame, err := conn.Expect("ERROR"); err != nil || !strings.Contains(frame.Body, "maintenance") {
 		s.Errorf("the client got %q, %v", frame, err)
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
 	"github.com/flotilla-log/flotilla/client"
@@ -135,7 +136,7 @@ func testDisconnectWebSocket(s suite) {
 	dialer := ws.Dialer{Protocols: []string{"v12.stomp"}}
 	_, _, err := dialer.Upgrade(nc, &url.URL{Scheme: "wss", Host: s.b.Addr("stomp"), Path: "/ws"})
 	s.must(err)
-	connect := []byte("CONNECT\naccept-version:1.2\nhost:/\nclient-id:conns-page\n\n\x00")
+	connect := []byte(stomp.Login("", "", "conns-page"))
 	s.must(ws.WriteFrame(nc, ws.MaskFrame(ws.NewTextFrame(connect))))
 	connected, err := ws.ReadHeader(nc)
 	s.must(err)

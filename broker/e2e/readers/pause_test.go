@@ -1,8 +1,6 @@
 package readers
 
 import (
-	"bufio"
-	"fmt"
 	"net"
 	"strings"
 	"time"
@@ -11,6 +9,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/client"
 )
@@ -112,28 +111,11 @@ func testJMSSubscription(s suite) {
 	conn, err := net.Dial("tcp", s.b.Addr("stomp"))
 	s.must(err)
 	defer conn.Close()
-	frames := make(chan string, 16)
-	go func() {
-		defer close(frames)
-		for in := bufio.NewReader(conn); ; {
-			frame, err := in.ReadString(0)
-			if err != nil {
-				return
-			}
-			frames <- strings.TrimSpace(frame)
-		}
-	}()
-	exchange := func(frame, answer string) {
-		s.Helper()
-		s.must(conn.SetWriteDeadline(time.Now().Add(brokertest.Patience)))
-		s.ok(fmt.Fprint(conn, frame))
-		if got := next(s, frames); !strings.HasPrefix(got, answer) {
-			s.Fatalf("got %q, want %s", got, answer)
-		}
-	}
-	exchange("CONNECT\naccept-version:1.2\nhost:/\nclient-id:app\n\n\x00", "CONNECTED")
-	exchange("SUBSCRIBE\nid:1\ndestination:/topic/news\nactivemq.subscriptionName:all\nack:client\n"+
-		"selector:urgent = 'yes'\nreceipt:1\n\n\x00", "RECEIPT")
+	s.must(conn.SetDeadline(time.Now().Add(brokertest.Patience)))
+	c, err := stomp.Connect(conn, "", "", "app")
+	s.must(err)
+	s.must(c.Request("SUBSCRIBE\nid:1\ndestination:/topic/news\nactivemq.subscriptionName:all\nack:client\n" +
+		"selector:urgent = 'yes'\n\n"))
 	r := client.ReaderRef{Kind: "jms-subscription"}
 	for name := range s.state().AllTopics() {
 		if strings.HasPrefix(name, mq.SubscriptionPrefix) {
@@ -141,11 +123,16 @@ func testJMSSubscription(s suite) {
 		}
 	}
 	s.must(s.admin.PauseReader(s.Context(), r))
-	exchange("SEND\ndestination:/topic/news\npersistent:true\nurgent:yes\nreceipt:2\n\nhello\x00", "RECEIPT")
-	wantQuiet(s, frames)
+	s.must(c.Request("SEND\ndestination:/topic/news\npersistent:true\nurgent:yes\n\nhello"))
+	received := make(chan error, 1)
+	go func() {
+		_, err := c.Receive()
+		received <- err
+	}()
+	wantQuiet(s, received)
 	s.await(r.Topic, "", "jms-subscription "+r.Name+" jms 1 0 1 paused")
 	s.must(s.admin.ResumeReader(s.Context(), r))
-	exchange("", "MESSAGE")
+	s.must(next(s, received))
 	s.refused(s.admin.DeleteReader(s.Context(), r), client.CodePolicyViolation, "deleted with its topic")
 	s.must(conn.Close())
 	s.await(r.Topic, "", "jms-subscription "+r.Name+" jms 1 0 0")

@@ -18,7 +18,7 @@ func writeSourceQueue(s *session, name string) {
 	s.produceValues(name, "acknowledged", "kept")
 	send, expect := s.stomp("")
 	send("SUBSCRIBE\nid:1\nack:client-individual\ndestination:/queue/%s\n\n", reader.Name)
-	first, _ := ackOf(expect("MESSAGE")), expect("MESSAGE")
+	first, _ := expect("MESSAGE").Header("ack"), expect("MESSAGE")
 	send("BEGIN\ntransaction:1\n\n")
 	send("ACK\ntransaction:1\nid:%s\n\n", first)
 	send("COMMIT\ntransaction:1\nreceipt:1\n\n")

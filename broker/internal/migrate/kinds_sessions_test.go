@@ -1,48 +1,32 @@
 package migrate_test
 
 import (
-	"bufio"
 	"fmt"
 	"net"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 )
 
-// stomp connects with further CONNECT headers. expect reads a frame that begins with command, and returns it.
-func (s *session) stomp(headers string) (send func(format string, args ...any), expect func(command string) string) {
-	conn := try(net.Dial("tcp", s.at.later("stomp"))).must(s)
-	s.Cleanup(func() { _ = conn.Close() })
+// stomp connects with a client ID, which may be empty. expect reads a frame that must have a command.
+func (s *session) stomp(clientID string) (send func(format string, args ...any), expect func(string) stomp.Frame) {
+	socket := try(net.Dial("tcp", s.at.later("stomp"))).must(s)
+	s.Cleanup(func() { _ = socket.Close() })
 	deadline, _ := s.ctx.Deadline()
-	ok(s, conn.SetDeadline(deadline))
-	frames := bufio.NewReader(conn)
-	send = func(format string, args ...any) { try(fmt.Fprintf(conn, format+"\x00", args...)).must(s) }
-	expect = func(command string) string {
-		frame := strings.TrimSpace(try(frames.ReadString(0)).must(s))
-		if !strings.HasPrefix(frame, command) {
-			s.Fatalf("got %q, want %s", frame, command)
-		}
-		return frame
-	}
-	send("CONNECT\naccept-version:1.2\nhost:/\n%s\n", headers)
-	expect("CONNECTED")
-	return send, expect
-}
-
-func ackOf(frame string) string {
-	_, ack, _ := strings.Cut(frame, "\nack:")
-	ack, _, _ = strings.Cut(ack, "\n")
-	return ack
+	ok(s, socket.SetDeadline(deadline))
+	c := try(stomp.Connect(socket, "", "", clientID)).must(s)
+	send = func(format string, args ...any) { ok(s, c.Send(fmt.Sprintf(format, args...))) }
+	return send, func(command string) stomp.Frame { return try(c.Expect(command)).must(s) }
 }
 
 const subscribeDurably = "SUBSCRIBE\nid:1\ndestination:/topic/%s\nactivemq.subscriptionName:s\n%s\n"
 
 // writeDurable leaves a durable subscription to a JMS topic, with one message.
 func writeDurable(s *session, name string) {
-	send, expect := s.stomp("client-id:" + name + "\n")
+	send, expect := s.stomp(name)
 	send(subscribeDurably, name, "receipt:1\n")
 	expect("RECEIPT")
 	send("UNSUBSCRIBE\nid:1\n\n")
@@ -52,7 +36,7 @@ func writeDurable(s *session, name string) {
 }
 
 func checkDurable(s *session, name string) {
-	send, expect := s.stomp("client-id:" + name + "\n")
+	send, expect := s.stomp(name)
 	send(subscribeDurably, name, "")
 	expect("MESSAGE")
 }
@@ -61,7 +45,7 @@ const sendInNineYears = "SEND\ndestination:/topic/%s\nAMQ_SCHEDULED_DELAY:283824
 
 // writeScheduledTopic leaves a scheduled message to a JMS topic, and a durable subscription that will get it.
 func writeScheduledTopic(s *session, name string) {
-	send, expect := s.stomp("client-id:" + name + "\n")
+	send, expect := s.stomp(name)
 	send(subscribeDurably, name, "receipt:1\n")
 	expect("RECEIPT")
 	send(sendInNineYears, name)
@@ -74,10 +58,10 @@ func writeScheduledTopic(s *session, name string) {
 // The stored message has then either arrived first, or still waits.
 func checkScheduledTopic(s *session, name string) {
 	const scheduler = "jms.scheduled-messages"
-	send, expect := s.stomp("client-id:" + name + "\n")
+	send, expect := s.stomp(name)
 	send(subscribeDurably, name, "")
 	send("SEND\ndestination:/topic/%s\nAMQ_SCHEDULED_DELAY:50\n\nsoon", name)
-	if strings.Contains(expect("MESSAGE"), "\nfor "+name) {
+	if expect("MESSAGE").Body == "for "+name {
 		return
 	}
 	equal(s, "messages wait", try(s.client.Queue(scheduler).Count(s.ctx)).must(s).Waiting > 0, true)
@@ -93,10 +77,10 @@ func writeTransacted(s *session, name string) {
 	}
 	send, expect := s.stomp("")
 	send("SUBSCRIBE\nid:1\nack:client-individual\ndestination:/queue/%s\n\n", name)
-	acks := []string{ackOf(expect("MESSAGE")), ackOf(expect("MESSAGE")), ackOf(expect("MESSAGE"))}
-	for tx, ack := range acks[:2] {
+	messages := []stomp.Frame{expect("MESSAGE"), expect("MESSAGE"), expect("MESSAGE")}
+	for tx, m := range messages[:2] {
 		send("BEGIN\ntransaction:%d\n\n", tx)
-		send("ACK\ntransaction:%d\nid:%s\n\n", tx, ack)
+		send("ACK\ntransaction:%d\nid:%s\n\n", tx, m.Header("ack"))
 		if tx == 1 {
 			send("SEND\ntransaction:%d\ndestination:/queue/%s-out\n\nmoved", tx, name)
 		}

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/flotilla-log/flotilla/scripts/internal/stomp"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 )
 
 // passingRound is how many messages are sent, and then received. The first of them stays unsettled.

@@ -8,7 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"github.com/flotilla-log/flotilla/scripts/internal/stomp"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 )
 
 const (

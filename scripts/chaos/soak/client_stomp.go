@@ -6,7 +6,7 @@ import (
 	"net"
 	"strings"
 
-	"github.com/flotilla-log/flotilla/scripts/internal/stomp"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 )
 
 // stompClient is a connection through the load balancer, for one goroutine at a time.

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	"github.com/flotilla-log/flotilla/scripts/internal/openwire"
 	"github.com/flotilla-log/flotilla/scripts/internal/pulsarwire"
 	"github.com/flotilla-log/flotilla/scripts/measure"
@@ -53,7 +54,7 @@ func (n *noisyTenant) listeners() []noisyListener {
 	return []noisyListener{
 		{"kafka", n.procs.KafkaAddrs()[0], sized("\x00\x12\x00\x00\x00\x00\x00\x01\xff\xff"), // ApiVersions
 			bigEndian(8<<20) + "\x00\x00\x00\x07\x00\x00\x00\x02\xff\xff"}, // Produce
-		raw("stomp", "CONNECT\naccept-version:1.2\nlogin:"+noisyUser+"\npasscode:"+n.password+"\n\n\x00",
+		raw("stomp", stomp.Login(noisyUser, n.password, ""),
 			"SEND\ndestination:/topic/noise\ncontent-length:4000000\n\n"),
 		web("http", "/v1/topics/"+noisyTopic+"/records", 1<<20),
 		raw("amqp", "AMQP\x00\x00\x09\x01"+

@@ -5,7 +5,7 @@ import (
 	"crypto/rand"
 	"time"
 
-	"github.com/flotilla-log/flotilla/scripts/internal/stomp"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 )
 
 func init() { register("stomp", stompTransactions) }
@@ -31,7 +31,7 @@ func stompTransactions(ctx context.Context, w *workload) error {
 	}
 	w.send(125*time.Millisecond, func(int) error { return attempt(w.ctx, send) })
 	for range 2 {
-		consumeSTOMP(w, source, func(c *stompClient, m stomp.Message) error {
+		consumeSTOMP(w, source, func(c *stompClient, m stomp.Frame) error {
 			return c.Request(append(stompMove(m, targets, "aborted", "ABORT"), stompMove(m, targets, m.Body, "COMMIT")...)...)
 		})
 	}
@@ -39,7 +39,7 @@ func stompTransactions(ctx context.Context, w *workload) error {
 	for _, queue := range targets {
 		r := l.reader(queue, storedOnce)
 		w.atEnd(empty(w.client.Queue(queue)))
-		consumeSTOMP(w, queue, func(c *stompClient, m stomp.Message) error {
+		consumeSTOMP(w, queue, func(c *stompClient, m stomp.Frame) error {
 			r.received(m.Body, m.Header("message-id"), time.Now())
 			return c.Request("ACK\nid:" + m.Header("ack") + "\n\n")
 		})
@@ -47,7 +47,7 @@ func stompTransactions(ctx context.Context, w *workload) error {
 	return nil
 }
 
-func stompMove(m stomp.Message, targets []string, body, end string) []string {
+func stompMove(m stomp.Frame, targets []string, body, end string) []string {
 	const inTransaction = "\ntransaction:t\n\n"
 	frames := []string{"BEGIN" + inTransaction, "ACK\nid:" + m.Header("ack") + inTransaction}
 	for _, queue := range targets {
@@ -57,13 +57,13 @@ func stompMove(m stomp.Message, targets []string, body, end string) []string {
 }
 
 // consumeSTOMP starts a consumer that reconnects under its client ID.
-func consumeSTOMP(w *workload, queue string, handle func(*stompClient, stomp.Message) error) {
+func consumeSTOMP(w *workload, queue string, handle func(*stompClient, stomp.Frame) error) {
 	c := &stompClient{w: w, id: rand.Text()}
 	w.loop(200*time.Millisecond, func(int) error {
 		return c.do(w.ctx, func() error {
 			err := c.Request("SUBSCRIBE\nid:s\nack:client-individual\nprefetch-count:10\ndestination:" + queue + "\n\n")
 			for err == nil {
-				var m stomp.Message
+				var m stomp.Frame
 				if m, err = c.Receive(); err == nil {
 					err = handle(c, m)
 				}

@@ -23,8 +23,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	"github.com/flotilla-log/flotilla/client"
-	"github.com/flotilla-log/flotilla/scripts/internal/stomp"
 )
 
 // trafficPause is the time between two messages of a client.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/flotilla-log/flotilla/scripts/internal/stomp"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 )
 
 func stompStates() []*state {
@@ -19,7 +19,7 @@ type stompConn struct{ *stomp.Conn }
 
 func (c stompConn) Request(frame string) error { return c.classify(c.Conn.Request(frame)) }
 
-func (c stompConn) Receive() (stomp.Message, error) {
+func (c stompConn) Receive() (stomp.Frame, error) {
 	m, err := c.Conn.Receive()
 	return m, c.classify(err)
 }

@@ -43,7 +43,7 @@ func incompatibleChanges(dir, snapshot string) ([]string, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", snapshot, err)
 		}
-		if !slices.Contains(strings.Split(name, "/"), "internal") && slices.ContainsFunc(p.Scope().Names(), ast.IsExported) {
+		if isAPI(name) && slices.ContainsFunc(p.Scope().Names(), ast.IsExported) {
 			before.Packages = append(before.Packages, p)
 			if m, ok := r.moves[name]; ok {
 				out = append(out, m.check(p)...)
@@ -130,4 +130,10 @@ func (r *release) Import(name string) (*types.Package, error) {
 		r.checked[name] = p
 	}
 	return p, err
+}
+
+// isAPI reports whether a release promises to keep a package. The test clients are importable only for the scripts.
+func isAPI(importPath string) bool {
+	folders := strings.Split(importPath, "/")
+	return !slices.Contains(folders, "internal") && !slices.Contains(folders, "testclient")
 }

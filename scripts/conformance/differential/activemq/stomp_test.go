@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/flotilla-log/flotilla/scripts/internal/stomp"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 )
 
 // stompClient asks for a receipt for each frame. After an ERROR frame it closes the socket, as the specification
@@ -60,11 +60,34 @@ func addHeaders(f *stomp.Frame, pairs ...string) {
 	}
 }
 
+var (
+	escaper   = strings.NewReplacer(`\`, `\\`, ":", `\c`, "\n", `\n`)
+	unescaper = strings.NewReplacer(`\\`, `\`, `\c`, ":", `\n`, "\n", `\r`, "\r")
+)
+
+// encodeFrame escapes the headers.
+func encodeFrame(f stomp.Frame) []byte {
+	text := f.Command + "\n"
+	for _, h := range f.Headers {
+		text += escaper.Replace(h[0]) + ":" + escaper.Replace(h[1]) + "\n"
+	}
+	return []byte(text + "\n" + f.Body + "\x00")
+}
+
+// readFrame removes the escapes from the headers.
+func readFrame(in *bufio.Reader) (stomp.Frame, error) {
+	f, err := stomp.ReadFrame(in)
+	for i, h := range f.Headers {
+		f.Headers[i] = [2]string{unescaper.Replace(h[0]), unescaper.Replace(h[1])}
+	}
+	return f, err
+}
+
 func (c *stompClient) read() {
 	defer close(c.answers)
 	in := bufio.NewReader(c.socket)
 	for connected := false; ; connected = true {
-		f, err := stomp.ReadFrame(in)
+		f, err := readFrame(in)
 		if err != nil {
 			return
 		}
@@ -104,7 +127,7 @@ func (c *stompClient) keep(f stomp.Frame) {
 }
 
 func (c *stompClient) exchange(ctx context.Context, f stomp.Frame) error {
-	if _, err := c.socket.Write(f.Bytes()); err != nil {
+	if _, err := c.socket.Write(encodeFrame(f)); err != nil {
 		return errClosed
 	}
 	select {
@@ -167,7 +190,7 @@ func (c *stompClient) do(ctx context.Context, verb string, o options, m *message
 		f = stompMessage(cmp.Or(stompAddress(o["to"]), got.Header("reply-to")), o)
 		addHeaders(&f, "transaction", c.transaction())
 		if o["async"] != "" {
-			_, err := c.socket.Write(f.Bytes())
+			_, err := c.socket.Write(encodeFrame(f))
 			return err
 		}
 	case "forward":

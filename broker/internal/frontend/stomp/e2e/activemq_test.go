@@ -44,7 +44,7 @@ func sendToFullQueue(c cluster) {
 	p.check(p.ask("SEND|destination:bounded|1"), "command:ERROR", "receipt-id:r")
 
 	p = c.at(2)
-	_, err = io.WriteString(p.conn, "SEND\ndestination:unbounded\nreceipt:1\n\n\x00"+
+	_, err = io.WriteString(p.conn.Socket, "SEND\ndestination:unbounded\nreceipt:1\n\n\x00"+
 		"SEND\ndestination:bounded\nreceipt:2\n\n\x00DISCONNECT\nreceipt:3\n\n\x00")
 	must(c.T, err)
 	p.check(p.read(), "command:RECEIPT", "receipt-id:1")

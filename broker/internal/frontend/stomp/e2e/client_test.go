@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"bufio"
 	"crypto/tls"
 	"io"
 	"net"
@@ -10,14 +9,13 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 )
 
-// peer is a client. A frame is written on one line, with "|" between its command, its headers and its body.
+// peer is a client that fails its test after an error. Its methods take frames in the notation of stomp.Line.
 type peer struct {
 	*testing.T
-	conn     net.Conn
-	in       *bufio.Reader
-	messages []reply // those that arrived before a receipt
+	conn *stomp.Conn
 }
 
 // reply has a frame's headers, and the keys "command" and "body".
@@ -37,7 +35,7 @@ func dial(t *testing.T, addr string, config *tls.Config) *peer {
 	}
 	t.Cleanup(func() { _ = conn.Close() })
 	must(t, conn.SetDeadline(time.Now().Add(brokertest.Patience)))
-	return &peer{T: t, conn: conn, in: bufio.NewReader(conn)}
+	return &peer{T: t, conn: stomp.New(conn)}
 }
 
 func (p *peer) connect(headers ...string) *peer {
@@ -49,23 +47,22 @@ func (p *peer) connect(headers ...string) *peer {
 
 func (p *peer) write(frame string) {
 	p.Helper()
-	i := strings.LastIndex(frame, "|")
-	_, err := io.WriteString(p.conn, strings.ReplaceAll(frame[:i], "|", "\n")+"\n\n"+frame[i+1:]+"\x00")
+	must(p.T, p.conn.Send(stomp.Line(frame)))
+}
+
+func (p *peer) reply(f stomp.Frame, err error) reply {
+	p.Helper()
 	must(p.T, err)
+	r := reply{"command": f.Command, "body": f.Body}
+	for _, h := range f.Headers {
+		r[h[0]] = h[1]
+	}
+	return r
 }
 
 func (p *peer) read() reply {
 	p.Helper()
-	text, err := p.in.ReadString(0)
-	must(p.T, err)
-	head, body, _ := strings.Cut(strings.Trim(text, "\n\x00"), "\n\n")
-	lines := strings.Split(head, "\n")
-	r := reply{"command": lines[0], "body": body}
-	for _, line := range lines[1:] {
-		name, value, _ := strings.Cut(line, ":")
-		r[name] = value
-	}
-	return r
+	return p.reply(p.conn.Next())
 }
 
 func (p *peer) check(r reply, fields ...string) reply {
@@ -80,12 +77,7 @@ func (p *peer) check(r reply, fields ...string) reply {
 
 func (p *peer) ask(frame string) reply {
 	p.Helper()
-	p.write(strings.Replace(frame, "|", "|receipt:r|", 1))
-	r := p.read()
-	for ; r["command"] == "MESSAGE"; r = p.read() {
-		p.messages = append(p.messages, r)
-	}
-	return r
+	return p.reply(p.conn.Ask(stomp.Line(frame)))
 }
 
 // do waits for the receipt of each frame.
@@ -103,8 +95,8 @@ func (p *peer) refused(frame, reason string) {
 	if r := p.check(p.ask(frame), "command:ERROR", "receipt-id:r"); !strings.Contains(r["body"], reason) {
 		p.Fatalf("got %q, want %q", r["body"], reason)
 	}
-	_, _ = io.WriteString(p.conn, "DISCONNECT\n\n\x00") // the broker may have closed it already
-	_, _ = io.Copy(io.Discard, p.in)
+	_ = p.conn.Send("DISCONNECT\n\n") // the broker may have closed it already
+	_, _ = io.Copy(io.Discard, p.conn.In)
 }
 
 func (p *peer) send(to string, messages ...string) *peer {
@@ -122,12 +114,7 @@ func (p *peer) subscribe(to string) *peer {
 
 func (p *peer) next(fields ...string) reply {
 	p.Helper()
-	if len(p.messages) == 0 {
-		p.messages = append(p.messages, p.read())
-	}
-	r := p.messages[0]
-	p.messages = p.messages[1:]
-	return p.check(r, append(fields, "command:MESSAGE")...)
+	return p.check(p.reply(p.conn.Receive()), fields...)
 }
 
 // gets requires the next messages, and returns the last.

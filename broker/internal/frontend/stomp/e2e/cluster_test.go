@@ -207,14 +207,14 @@ func refusals(c cluster) {
 	p := c.at(1)
 	p.check(p.ask("SEND|destination:/amq/queue/missing|"), "command:ERROR")
 	p.do("BEGIN|transaction:t|").write("SEND|destination:/amq/queue/missing|")
-	rest, err := io.ReadAll(p.in)
+	rest, err := io.ReadAll(p.conn.In)
 	if err != nil || !bytes.Contains(rest, []byte("does not exist")) {
 		c.Errorf("a send without a receipt got %q, %v", rest, err)
 	}
 }
 
 func heartbeats(c cluster) {
-	rest, err := io.ReadAll(c.at(1, "heart-beat:400,100").in)
+	rest, err := io.ReadAll(c.at(1, "heart-beat:400,100").conn.In)
 	if err != nil || !bytes.HasPrefix(rest, []byte("\n\n")) || !bytes.Contains(rest, []byte("no frame or heartbeat")) {
 		c.Errorf("a silent client got %q, %v", rest, err)
 	}

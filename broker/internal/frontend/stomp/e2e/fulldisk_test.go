@@ -25,7 +25,7 @@ func TestConnectWithoutReserve(t *testing.T) {
 	}})}
 	expectRefusal := func(clientID string) error {
 		p := c.dial(1)
-		must(t, p.conn.SetDeadline(time.Now().Add(registry.RequestTimeout*2/3)))
+		must(t, p.conn.Socket.SetDeadline(time.Now().Add(registry.RequestTimeout*2/3)))
 		p.write("CONNECT|accept-version:1.2|client-id:" + clientID + "|")
 		if r := p.read(); !strings.Contains(r["body"], "disk is full") {
 			return fmt.Errorf("got %q, want a refusal for the full disk", r)

@@ -32,7 +32,7 @@ func TestLargeMessagesPassStalledConsumers(t *testing.T) {
 				if source != stream {
 					p.send("stalled", bodies[0])
 				}
-				_, err := p.subscribe(source).in.Peek(100)
+				_, err := p.subscribe(source).conn.In.Peek(100)
 				must(t, err)
 			}
 		}

@@ -7,17 +7,12 @@ import (
 	"strings"
 )
 
-// Frame is any frame of STOMP 1.1 or 1.2.
+// Frame is a frame from the broker. Its headers keep their escapes, so a value can be copied into another frame.
 type Frame struct {
 	Command string
 	Headers [][2]string
 	Body    string
 }
-
-var (
-	escaper   = strings.NewReplacer(`\`, `\\`, ":", `\c`, "\n", `\n`)
-	unescaper = strings.NewReplacer(`\\`, `\`, `\c`, ":", `\n`, "\n", `\r`, "\r")
-)
 
 // Header returns the first value of a header, or "".
 func (f Frame) Header(name string) string {
@@ -27,15 +22,6 @@ func (f Frame) Header(name string) string {
 		}
 	}
 	return ""
-}
-
-// Bytes encodes the frame.
-func (f Frame) Bytes() []byte {
-	text := f.Command + "\n"
-	for _, h := range f.Headers {
-		text += escaper.Replace(h[0]) + ":" + escaper.Replace(h[1]) + "\n"
-	}
-	return []byte(text + "\n" + f.Body + "\x00")
 }
 
 // ReadFrame returns the next frame. It skips heartbeats.
@@ -52,15 +38,15 @@ func ReadFrame(in *bufio.Reader) (f Frame, _ error) {
 			break
 		} else {
 			name, value, _ := strings.Cut(line, ":")
-			f.Headers = append(f.Headers, [2]string{unescaper.Replace(name), unescaper.Replace(value)})
+			f.Headers = append(f.Headers, [2]string{name, value})
 		}
 	}
-	var body strings.Builder
-	length, _ := strconv.ParseInt(f.Header("content-length"), 10, 64)
-	if _, err := io.CopyN(&body, in, length); err != nil {
+	length, _ := strconv.Atoi(f.Header("content-length"))
+	body := make([]byte, max(length, 0))
+	if _, err := io.ReadFull(in, body); err != nil {
 		return f, err
 	}
 	rest, err := in.ReadString(0)
-	f.Body = body.String() + strings.TrimSuffix(rest, "\x00")
+	f.Body = string(body) + strings.TrimSuffix(rest, "\x00")
 	return f, err
 }
