@@ -20,6 +20,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/awsjson"
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/internal/keys"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -114,12 +115,11 @@ func queueSends(ctx context.Context, t *testing.T, c *brokertest.Cluster) []lead
 	for _, name := range []string{"by-grpc", "by-http", "by-sqs", "by-pubsub"} {
 		c.CreateTopic(name, 1, 3, "queue", "true")
 	}
-	post := func(url, target, body string) error {
+	post := func(url, body string) error {
 		req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader(body))
 		if err != nil {
 			return err
 		}
-		req.Header.Set("X-Amz-Target", target)
 		resp, err := http.DefaultClient.Do(req)
 		if err != nil {
 			return err
@@ -144,12 +144,12 @@ func queueSends(ctx context.Context, t *testing.T, c *brokertest.Cluster) []lead
 		}},
 		{"HTTP send", "by-http", true, func(via api.BrokerID) func(int) error {
 			url := "http://" + c.Broker(via).Addr("http") + "/v1/queues/by-http/messages"
-			return func(int) error { return post(url, "", `{"value": "m"}`) }
+			return func(int) error { return post(url, `{"value": "m"}`) }
 		}},
 		{"SQS send", "by-sqs", true, func(via api.BrokerID) func(int) error {
-			url := "http://" + c.Broker(via).SQSAddr()
+			sqs := awsjson.Client{Service: awsjson.SQS, URL: "http://" + c.Broker(via).SQSAddr(), HTTP: http.DefaultClient}
 			return func(int) error {
-				return post(url, "AmazonSQS.SendMessage", `{"QueueUrl": "by-sqs", "MessageBody": "m"}`)
+				return sqs.Call(ctx, "SendMessage", `{"QueueUrl": "by-sqs", "MessageBody": "m"}`, nil)
 			}
 		}},
 		{"Pub/Sub publish", "by-pubsub", true, func(via api.BrokerID) func(int) error {

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/awsjson"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
@@ -85,18 +86,14 @@ func kafkaSender(s *sendTrial, name string) func() error {
 	}
 }
 
-// call sends a request by HTTP. target is the X-Amz-Target, if the protocol has one.
-func (s *sendTrial) call(protocol, method, path, target, body string) error {
-	req, err := http.NewRequestWithContext(s.sendContext(), method, "http://"+s.c.Broker(1).Addr(protocol)+path,
+// post sends a request by HTTP.
+func (s *sendTrial) post(protocol, path, body string) error {
+	req, err := http.NewRequestWithContext(s.sendContext(), "POST", "http://"+s.c.Broker(1).Addr(protocol)+path,
 		strings.NewReader(body))
 	if err != nil {
 		return err
 	}
 	req.Close = true
-	if target != "" {
-		req.Header.Set("X-Amz-Target", target)
-		req.Header.Set("Content-Type", "application/x-amz-json-1.1")
-	}
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return err
@@ -111,24 +108,28 @@ func (s *sendTrial) call(protocol, method, path, target, body string) error {
 
 func httpSender(s *sendTrial, name string) func() error {
 	s.c.CreateTopic(name, 1, 1)
-	return func() error { return s.call("http", "POST", "/v1/topics/"+name+"/records", "", `{"value": "x"}`) }
+	return func() error { return s.post("http", "/v1/topics/"+name+"/records", `{"value": "x"}`) }
 }
 
 func httpQueueSender(s *sendTrial, name string) func() error {
 	s.c.CreateTopic(name, 1, 1, "queue", "true")
-	return func() error { return s.call("http", "POST", "/v1/queues/"+name+"/messages", "", `{"value": "x"}`) }
+	return func() error { return s.post("http", "/v1/queues/"+name+"/messages", `{"value": "x"}`) }
+}
+
+func (s *sendTrial) aws(service awsjson.Service, action, body string) error {
+	return service.At("http://"+s.c.Broker(1).Addr(string(service))).Call(s.sendContext(), action, body, nil)
 }
 
 func sqsSender(s *sendTrial, name string) func() error {
 	s.c.CreateTopic(name, 1, 1, "queue", "true")
 	return func() error {
-		return s.call("sqs", "POST", "/", "AmazonSQS.SendMessage", `{"QueueUrl": "`+name+`", "MessageBody": "x"}`)
+		return s.aws(awsjson.SQS, "SendMessage", `{"QueueUrl": "`+name+`", "MessageBody": "x"}`)
 	}
 }
 
 func kinesisSender(s *sendTrial, name string) func() error {
 	call := func(action, fields string) error {
-		return s.call("kinesis", "POST", "/", "Kinesis_20131202."+action, `{"StreamName": "`+name+`", `+fields+`}`)
+		return s.aws(awsjson.Kinesis, action, `{"StreamName": "`+name+`", `+fields+`}`)
 	}
 	s.ok(call("CreateStream", `"ShardCount": 1`))
 	s.c.Leader(name, 0)
@@ -138,7 +139,7 @@ func kinesisSender(s *sendTrial, name string) func() error {
 func pubsubSender(s *sendTrial, name string) func() error {
 	s.c.CreateTopic(name, 1, 1)
 	return func() error {
-		return s.call("pubsub", "POST", "/v1/projects/p/topics/"+name+":publish", "", `{"messages": [{"data": "eA=="}]}`)
+		return s.post("pubsub", "/v1/projects/p/topics/"+name+":publish", `{"messages": [{"data": "eA=="}]}`)
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/awsjson"
 	"github.com/flotilla-log/flotilla/broker/secure"
 	"github.com/flotilla-log/flotilla/client"
 )
@@ -207,8 +208,7 @@ func (u *tenant) request(as *tls.Config, protocol, route, body string, header ht
 // sqs calls an action on the queue "work".
 func (u *tenant) sqs(action, body string) error {
 	body = strings.Replace(body, "QUEUE", `"QueueUrl":"https://`+u.c.Broker(1).Addr("sqs")+`/000000000000/work"`, 1)
-	_, err := u.request(u.certified, "sqs", "POST /", body,
-		http.Header{"X-Amz-Target": {"AmazonSQS." + action}, "Content-Type": {"application/x-amz-json-1.0"}})
+	_, err := u.request(u.certified, "sqs", "POST /", body, awsjson.SQS.Header(action))
 	return err
 }
 

@@ -1,17 +1,15 @@
 package e2e
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"net"
-	"net/http"
 	"net/url"
 
 	"github.com/eclipse/paho.golang/paho"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/awsjson"
 	"github.com/flotilla-log/flotilla/broker/rate"
 )
 
@@ -71,13 +69,7 @@ func (s ratesSuite) sqs(action, queue string, request map[string]any, into any) 
 	s.Helper()
 	endpoint := "http://" + s.c.Broker(2).SQSAddr()
 	request["QueueUrl"] = endpoint + "/000000000000/" + queue
-	body, err := json.Marshal(request)
-	s.must(err)
-	req, err := http.NewRequestWithContext(s.Context(), "POST", endpoint, bytes.NewReader(body))
-	s.must(err)
-	req.Header.Set("Content-Type", "application/x-amz-json-1.0")
-	req.Header.Set("X-Amz-Target", "AmazonSQS."+action)
-	s.must(s.call(req, into))
+	s.must(awsjson.SQS.At(endpoint).Call(s.Context(), action, request, into))
 }
 
 // work receives and deletes one message with SQS.

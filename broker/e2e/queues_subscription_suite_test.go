@@ -1,13 +1,10 @@
 package e2e
 
 import (
-	"bytes"
-	"encoding/json"
+	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net"
-	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -18,6 +15,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/awsjson"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
@@ -196,25 +194,15 @@ type sqsReply struct {
 	Messages   []struct{ Body, ReceiptHandle string }
 }
 
-func (s subSuite) trySQS(action, queue string, request subObject) (reply sqsReply, _ error) {
+func (s subSuite) trySQS(action, queue string, request subObject) (reply sqsReply, err error) {
 	s.Helper()
 	all := subObject{"QueueUrl": queue, "QueueName": queue}
 	maps.Copy(all, request)
-	body, err := json.Marshal(all)
-	s.must(err)
-	req, err := http.NewRequestWithContext(s.Context(), "POST", "http://"+s.c.Broker(1).Addr("sqs"), bytes.NewReader(body))
-	s.must(err)
-	req.Header.Set("X-Amz-Target", "AmazonSQS."+action)
-	req.Close = true
-	resp, err := http.DefaultClient.Do(req)
-	s.must(err)
-	defer resp.Body.Close()
-	body, err = io.ReadAll(resp.Body)
-	s.must(err)
-	if resp.StatusCode != http.StatusOK {
-		return reply, fmt.Errorf("%s: %s", action, body)
+	err = awsjson.SQS.At("http://"+s.c.Broker(1).Addr("sqs")).Call(s.Context(), action, all, &reply)
+	if _, refused := errors.AsType[*awsjson.Error](err); !refused {
+		s.must(err)
 	}
-	return reply, json.Unmarshal(body, &reply)
+	return reply, err
 }
 
 func (s subSuite) sqs(action, queue string, request subObject) sqsReply {

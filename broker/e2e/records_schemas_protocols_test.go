@@ -4,6 +4,8 @@ import (
 	"crypto/tls"
 	"encoding/base64"
 	"fmt"
+	"io"
+	"net/http"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -13,6 +15,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/awsjson"
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
@@ -71,8 +74,11 @@ func schemaSQS(u user) {
 		encoded(u.register("work-value", "JSON", jsonOrder)))
 	body := fmt.Sprintf(`{"QueueUrl":"https://%s/000000000000/work","Entries":[{"Id":"bad","MessageBody":"{}",%s},
 		{"Id":"good","MessageBody":"{\"item\":1}",%[2]s}]}`, u.c.Broker(1).SQSAddr(), id)
-	u.has(u.request("sqs", "POST /", body, "X-Amz-Target", "AmazonSQS.SendMessageBatch",
-		"Content-Type", "application/x-amz-json-1.0"), "200 OK", "InvalidParameterValue", "item", "MD5OfMessageBody")
+	sqs := awsjson.SQS.At("https://" + u.c.Broker(1).SQSAddr())
+	sqs.HTTP = &http.Client{Transport: &http.Transport{TLSClientConfig: u.tls, DisableKeepAlives: true}}
+	reply := sure(sqs.Open(u.ctx, "SendMessageBatch", body))
+	defer reply.Close()
+	u.has(string(sure(io.ReadAll(reply))), "InvalidParameterValue", "item", "MD5OfMessageBody")
 	u.stored("work", 1)
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/audit"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/awsjson"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/ops"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
@@ -60,17 +61,17 @@ LeaveGroup CALL remove-by-instance`,
 	"amqp":  `DeclareQueue CALL declare`,
 	"http":  `CreateTopic POST /v1/topics {"name":"web"}`,
 	"sqs": `
-CreateTopic AWS AmazonSQS.CreateQueue {"QueueName":"jobs"}
-AlterTopic AWS AmazonSQS.TagQueue {"QueueUrl":"jobs","Tags":{"a":"b"}}
-Redrive AWS AmazonSQS.StartMessageMoveTask {"SourceArn":"arn:aws:sqs:us-east-1:000000000000:orders"}
-PurgeQueue AWS AmazonSQS.PurgeQueue {"QueueUrl":"jobs"}
-DeleteTopic AWS AmazonSQS.DeleteQueue {"QueueUrl":"jobs"}`,
+CreateTopic AWS CreateQueue {"QueueName":"jobs"}
+AlterTopic AWS TagQueue {"QueueUrl":"jobs","Tags":{"a":"b"}}
+Redrive AWS StartMessageMoveTask {"SourceArn":"arn:aws:sqs:us-east-1:000000000000:orders"}
+PurgeQueue AWS PurgeQueue {"QueueUrl":"jobs"}
+DeleteTopic AWS DeleteQueue {"QueueUrl":"jobs"}`,
 	"kinesis": `
-CreateTopic AWS Kinesis_20131202.CreateStream {"StreamName":"k","ShardCount":1}
-AlterTopic AWS Kinesis_20131202.IncreaseStreamRetentionPeriod {"StreamName":"k","RetentionPeriodHours":48}
-AlterStream AWS Kinesis_20131202.SplitShard {"StreamName":"k","ShardToSplit":"shardId-000000000000",` +
+CreateTopic AWS CreateStream {"StreamName":"k","ShardCount":1}
+AlterTopic AWS IncreaseStreamRetentionPeriod {"StreamName":"k","RetentionPeriodHours":48}
+AlterStream AWS SplitShard {"StreamName":"k","ShardToSplit":"shardId-000000000000",` +
 		`"NewStartingHashKey":"9"}
-DeleteTopic AWS Kinesis_20131202.DeleteStream {"StreamName":"k"}`,
+DeleteTopic AWS DeleteStream {"StreamName":"k"}`,
 	"pubsub": `
 CreateTopic PUT /v1/projects/p/topics/news {}
 AlterGroup PUT /v1/projects/p/subscriptions/reader {"topic":"projects/p/topics/news"}
@@ -210,7 +211,7 @@ func (s *securedBroker) requestChange(p *server.Protocol, method, target, body s
 		calledChanges[target](s)
 		return
 	case "AWS":
-		header = http.Header{"Content-Type": {"application/x-amz-json-1.1"}, "X-Amz-Target": {target}}
+		header = awsjson.Service(p.Name).Header(target)
 		method, target = http.MethodPost, "/"
 	}
 	req, err := http.NewRequestWithContext(s.t.Context(), method, "https://"+s.Broker(1).Addr(p.Name)+target,

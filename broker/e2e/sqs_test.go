@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"bytes"
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
@@ -24,6 +23,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/awsjson"
 	"github.com/flotilla-log/flotilla/client"
 )
 
@@ -41,19 +41,11 @@ type object = map[string]any
 
 func (c *sqsClient) ask(ctx context.Context, action string, in object) (status int, out object) {
 	c.t.Helper()
-	body, err := json.Marshal(in)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, bytes.NewReader(body))
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	req.Header.Set("X-Amz-Target", "AmazonSQS."+action)
+	sqs := awsjson.Client{Service: awsjson.SQS, URL: c.url, HTTP: c.http}
 	if c.user != "" {
-		c.sign(req, body)
+		sqs.Sign = c.sign
 	}
-	resp, err := c.http.Do(req)
+	resp, err := sqs.Do(ctx, action, in)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -69,7 +61,7 @@ func (c *sqsClient) ask(ctx context.Context, action string, in object) (status i
 }
 
 // sign writes the headers of AWS Signature Version 4.
-func (c *sqsClient) sign(req *http.Request, body []byte) {
+func (c *sqsClient) sign(req *http.Request, body []byte) error {
 	hash := func(b []byte) string {
 		sum := sha256.Sum256(b)
 		return hex.EncodeToString(sum[:])
@@ -89,6 +81,7 @@ func (c *sqsClient) sign(req *http.Request, body []byte) {
 	req.Header.Set("X-Amz-Date", now)
 	req.Header.Set("Authorization", fmt.Sprintf("AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%x",
 		c.user, scope, signed, key))
+	return nil
 }
 
 func (c *sqsClient) must(ctx context.Context, action string, in object) object {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/awsjson"
 )
 
 type object = map[string]any
@@ -84,17 +85,14 @@ var kinesisWays = ways{listener: "kinesis", in: []path{
 	{name: "SubscribeToShard", kinds: aLog, open: func(t *trial) func() {
 		stream := t.field(t.kinesis("DescribeStreamSummary", object{"StreamName": t.name}), "StreamARN")
 		consumer := t.kinesis("RegisterStreamConsumer", object{"StreamARN": stream, "ConsumerName": t.own})
-		return t.follow(t.aws("kinesis", kinesisTarget+"SubscribeToShard").open("POST", "/", t.json(object{
+		return t.follow(t.aws("kinesis", "SubscribeToShard").open("POST", "/", t.json(object{
 			"ConsumerARN": t.field(consumer, "ConsumerARN"), "ShardId": firstShard,
 			"StartingPosition": object{"Type": "TRIM_HORIZON"},
 		})))
 	}},
 }}
 
-const (
-	kinesisTarget = "Kinesis_20131202."
-	firstShard    = "shardId-000000000000"
-)
+const firstShard = "shardId-000000000000"
 
 func (t *trial) json(v object) string {
 	text, err := json.Marshal(v)
@@ -102,21 +100,20 @@ func (t *trial) json(v object) string {
 	return string(text)
 }
 
-func (t *trial) aws(listener, target string) *httpClient {
+func (t *trial) aws(listener, action string) *httpClient {
 	c := t.https(listener)
-	c.header.Set("X-Amz-Target", target)
-	c.header.Set("Content-Type", "application/x-amz-json-1.1")
+	c.header = awsjson.Service(listener).Header(action)
 	return c
 }
 
 func (t *trial) sqs(action string, request object) string {
-	reply, err := t.aws("sqs", "AmazonSQS."+action).do("POST", "/", t.json(request))
+	reply, err := t.aws("sqs", action).do("POST", "/", t.json(request))
 	t.note(err)
 	return reply
 }
 
 func (t *trial) kinesis(action string, request object) string {
-	reply, err := t.aws("kinesis", kinesisTarget+action).do("POST", "/", t.json(request))
+	reply, err := t.aws("kinesis", action).do("POST", "/", t.json(request))
 	t.note(err)
 	return reply
 }

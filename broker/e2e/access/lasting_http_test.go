@@ -128,7 +128,7 @@ func streamingRecords(h *holder, listener string) func() error {
 
 func subscribingToShard(h *holder, listener string) func() error {
 	call := func(action string, request object) httpCall {
-		return h.call(listener, kinesisTarget+action, h.json(request))
+		return h.call(listener, action, h.json(request))
 	}
 	stream := call("DescribeStreamSummary", object{"StreamName": h.own}).field("StreamARN")
 	consumer := call("RegisterStreamConsumer", object{"StreamARN": stream, "ConsumerName": h.own}).field("ConsumerARN")

@@ -46,7 +46,7 @@ var everythingLasting = []lasting{
 	{"http", "long poll", repeating("POST /v1/queues/OWN/receive?wait_ms=20000", "")},
 	{"http", "server-sent events", followingEvents},
 	{"http", "stream of records", streamingRecords},
-	{"sqs", "long poll", repeating("AmazonSQS.ReceiveMessage", `{"QueueUrl":"OWN","WaitTimeSeconds":20}`)},
+	{"sqs", "long poll", repeating("ReceiveMessage", `{"QueueUrl":"OWN","WaitTimeSeconds":20}`)},
 	{"kinesis", "SubscribeToShard", subscribingToShard},
 	{"registry", "connection", repeating("GET /subjects", "")},
 	{"iceberg", "connection", repeating("GET /v1/config", "")},

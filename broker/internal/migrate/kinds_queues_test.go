@@ -1,11 +1,7 @@
 package migrate_test
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
-	"io"
-	"net/http"
 	"slices"
 	"time"
 
@@ -13,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/awsjson"
 	"github.com/flotilla-log/flotilla/client"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
@@ -96,16 +93,7 @@ type sqsResponse struct {
 
 func (s *session) sqs(action string, in object) (out sqsResponse) {
 	s.Helper()
-	body := try(json.Marshal(in)).must(s)
-	req := try(http.NewRequestWithContext(s.ctx, http.MethodPost, "http://"+s.at.sqs, bytes.NewReader(body))).must(s)
-	req.Header.Set("X-Amz-Target", "AmazonSQS."+action)
-	req.Close = true
-	resp := try(http.DefaultClient.Do(req)).must(s)
-	defer resp.Body.Close()
-	if body = try(io.ReadAll(resp.Body)).must(s); resp.StatusCode != http.StatusOK {
-		s.Fatalf("%s: %s", action, body)
-	}
-	ok(s, json.Unmarshal(body, &out))
+	ok(s, awsjson.SQS.At("http://"+s.at.sqs).Call(s.ctx, action, in, &out))
 	return out
 }
 

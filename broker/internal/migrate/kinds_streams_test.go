@@ -1,11 +1,7 @@
 package migrate_test
 
 import (
-	"bytes"
-	"encoding/json"
 	"errors"
-	"io"
-	"net/http"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/awsjson"
 	"github.com/flotilla-log/flotilla/broker/internal/streams/shard"
 	"github.com/flotilla-log/flotilla/proto/feature"
 )
@@ -27,19 +24,7 @@ type streamResponse struct {
 
 func (s *session) stream(action string, in object) (out streamResponse) {
 	s.Helper()
-	body, url := try(json.Marshal(in)).must(s), "http://"+s.at.later("kinesis")
-	req := try(http.NewRequestWithContext(s.ctx, http.MethodPost, url, bytes.NewReader(body))).must(s)
-	req.Header.Set("X-Amz-Target", "Kinesis_20131202."+action)
-	req.Header.Set("Content-Type", "application/x-amz-json-1.1")
-	req.Close = true
-	resp := try(http.DefaultClient.Do(req)).must(s)
-	defer resp.Body.Close()
-	if body = try(io.ReadAll(resp.Body)).must(s); resp.StatusCode != http.StatusOK {
-		s.Fatalf("%s: %s", action, body)
-	}
-	if len(body) > 0 {
-		ok(s, json.Unmarshal(body, &out))
-	}
+	ok(s, awsjson.Kinesis.At("http://"+s.at.later("kinesis")).Call(s.ctx, action, in, &out))
 	return out
 }
 

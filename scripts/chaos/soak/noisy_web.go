@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -11,6 +10,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/awsjson"
 )
 
 // pushWeb pushes against the limits of policies, Kinesis readers and console sessions, at the second broker.
@@ -75,44 +76,21 @@ func (n *noisyTenant) pushPolicies(web *http.Client) {
 	})
 }
 
-// kinesisCaller calls Kinesis with a client certificate instead of a signature. The SDK would read the responses that
+// kinesisOver calls Kinesis with a client certificate instead of a signature. The SDK would read the responses that
 // the noisy tenant leaves unread.
-type kinesisCaller struct {
-	web  *http.Client
-	addr string
+func (n *noisyTenant) kinesisOver(web *http.Client) awsjson.Client {
+	return awsjson.Client{Service: awsjson.Kinesis, URL: "https://" + n.addrs["kinesis"][1], HTTP: web}
 }
 
 type kinesisInput map[string]any
 
-func (k kinesisCaller) open(ctx context.Context, action string, in kinesisInput) (*http.Response, error) {
-	body, err := json.Marshal(in)
-	if err != nil {
-		return nil, err
-	}
-	return openWeb(ctx, k.web, http.MethodPost, k.addr+"/", string(body),
-		http.Header{"Content-Type": {"application/x-amz-json-1.1"}, "X-Amz-Target": {"Kinesis_20131202." + action}})
-}
-
-// call decodes the response into out, unless that is nil.
-func (k kinesisCaller) call(ctx context.Context, action string, in kinesisInput, out any) error {
-	resp, err := k.open(ctx, action, in)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	if out == nil {
-		return nil
-	}
-	return json.NewDecoder(resp.Body).Decode(out)
-}
-
-// stall leaves a response unread for a while.
-func (k kinesisCaller) stall(ctx context.Context, action string, in kinesisInput) error {
+// leaveUnread leaves a response unread for a while.
+func leaveUnread(ctx context.Context, k awsjson.Client, action string, in kinesisInput) error {
 	ctx, cancel := context.WithCancel(ctx)
 	time.AfterFunc(15*time.Second, cancel)
-	resp, err := k.open(ctx, action, in)
+	body, err := k.Open(ctx, action, in)
 	if err == nil {
-		context.AfterFunc(ctx, func() { _ = resp.Body.Close() })
+		context.AfterFunc(ctx, func() { _ = body.Close() })
 	}
 	return err
 }
@@ -121,13 +99,13 @@ const noisyStream, noisyShard = "stream", "shardId-000000000000"
 
 // createStream creates a stream with one shard, which holds more than one response can carry.
 func (n *noisyTenant) createStream(ctx context.Context) error {
-	k := kinesisCaller{n.webClient(n.certificate), n.addrs["kinesis"][1]}
-	if err := k.call(ctx, "CreateStream", kinesisInput{"StreamName": noisyStream, "ShardCount": 1}, nil); err != nil {
+	k := n.kinesisOver(n.webClient(n.certificate))
+	if err := k.Call(ctx, "CreateStream", kinesisInput{"StreamName": noisyStream, "ShardCount": 1}, nil); err != nil {
 		return err
 	}
 	put := kinesisInput{"StreamName": noisyStream, "PartitionKey": "noise", "Data": make([]byte, 900_000)}
 	for range 5 {
-		if err := eventually(ctx, func(ctx context.Context) error { return k.call(ctx, "PutRecord", put, nil) }); err != nil {
+		if err := eventually(ctx, func(ctx context.Context) error { return k.Call(ctx, "PutRecord", put, nil) }); err != nil {
 			return err
 		}
 	}
@@ -136,10 +114,10 @@ func (n *noisyTenant) createStream(ctx context.Context) error {
 
 // pushKinesis registers consumers, and keeps readers of both kinds stalled.
 func (n *noisyTenant) pushKinesis(web *http.Client) error {
-	k := kinesisCaller{web, n.addrs["kinesis"][1]}
+	k := n.kinesisOver(web)
 	var stream struct{ StreamDescriptionSummary struct{ StreamARN string } }
 	err := eventually(n.ctx, func(ctx context.Context) error {
-		return k.call(ctx, "DescribeStreamSummary", kinesisInput{"StreamName": noisyStream}, &stream)
+		return k.Call(ctx, "DescribeStreamSummary", kinesisInput{"StreamName": noisyStream}, &stream)
 	})
 	if err != nil {
 		return err
@@ -147,7 +125,7 @@ func (n *noisyTenant) pushKinesis(web *http.Client) error {
 	var newest atomic.Pointer[string] // the ARN of a consumer
 	n.push("Kinesis consumers", 10*time.Millisecond, func(ctx context.Context, i int) error {
 		var out struct{ Consumer struct{ ConsumerARN string } }
-		err := k.call(ctx, "RegisterStreamConsumer", kinesisInput{"ConsumerName": fmt.Sprintf("%0128d", i),
+		err := k.Call(ctx, "RegisterStreamConsumer", kinesisInput{"ConsumerName": fmt.Sprintf("%0128d", i),
 			"StreamARN": stream.StreamDescriptionSummary.StreamARN}, &out)
 		if err == nil {
 			newest.Store(&out.Consumer.ConsumerARN)
@@ -155,19 +133,19 @@ func (n *noisyTenant) pushKinesis(web *http.Client) error {
 		return err
 	})
 	// Each kind of reader has its own connections, so that it does not take the flow control window of other calls.
-	subscriber := kinesisCaller{n.webClient(n.certificate), k.addr}
+	subscriber := n.kinesisOver(n.webClient(n.certificate))
 	n.push("stalled Kinesis subscriptions", 100*time.Millisecond, func(context.Context, int) error {
-		return subscriber.stall(n.ctx, "SubscribeToShard", kinesisInput{"ConsumerARN": newest.Load(),
+		return leaveUnread(n.ctx, subscriber, "SubscribeToShard", kinesisInput{"ConsumerARN": newest.Load(),
 			"ShardId": noisyShard, "StartingPosition": kinesisInput{"Type": "TRIM_HORIZON"}})
 	})
-	poller := kinesisCaller{n.webClient(n.certificate), k.addr}
+	poller := n.kinesisOver(n.webClient(n.certificate))
 	n.push("stalled Kinesis iterators", 200*time.Millisecond, func(ctx context.Context, _ int) error {
 		var out struct{ ShardIterator string }
 		from := kinesisInput{"StreamName": noisyStream, "ShardId": noisyShard, "ShardIteratorType": "TRIM_HORIZON"}
-		if err := k.call(ctx, "GetShardIterator", from, &out); err != nil {
+		if err := k.Call(ctx, "GetShardIterator", from, &out); err != nil {
 			return err
 		}
-		return poller.stall(n.ctx, "GetRecords", kinesisInput{"ShardIterator": out.ShardIterator})
+		return leaveUnread(n.ctx, poller, "GetRecords", kinesisInput{"ShardIterator": out.ShardIterator})
 	})
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/kinesis"
 
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/awsjson"
 	"github.com/flotilla-log/flotilla/scripts/procs/clienttest"
 )
 
@@ -69,11 +70,8 @@ func misfits(typ reflect.Type) map[string]string {
 
 // post returns the exception that a request gets, or nothing.
 func post(t *testing.T, addr, operation, body string) string {
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+addr, strings.NewReader(body))
-	clienttest.Must(t, err)
-	req.Header.Set("Content-Type", "application/x-amz-json-1.1")
-	req.Header.Set("X-Amz-Target", "Kinesis_20131202."+operation)
-	resp, err := http.DefaultClient.Do(req)
+	kinesis := awsjson.Client{Service: awsjson.Kinesis, URL: "http://" + addr, HTTP: http.DefaultClient}
+	resp, err := kinesis.Do(t.Context(), operation, body)
 	clienttest.Must(t, err)
 	defer resp.Body.Close()
 	var fault struct {

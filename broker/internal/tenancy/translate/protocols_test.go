@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/awsjson"
 	"github.com/flotilla-log/flotilla/broker/internal/catalog"
 	"github.com/flotilla-log/flotilla/broker/internal/tenancy"
 	"github.com/flotilla-log/flotilla/broker/internal/testkit/inspect"
@@ -57,8 +58,7 @@ func (u *user) grpcRead() {
 
 func (u *user) sqs(action, format string, args ...any) string {
 	u.Helper()
-	return u.ok(u.request("sqs", http.MethodPost, "/", fmt.Sprintf(format, args...),
-		http.Header{"X-Amz-Target": {"AmazonSQS." + action}, "Content-Type": {"application/x-amz-json-1.0"}}))
+	return u.ok(u.request("sqs", http.MethodPost, "/", fmt.Sprintf(format, args...), awsjson.SQS.Header(action)))
 }
 
 const deadARN = "arn:aws:sqs:us-east-1:000000000000:dead"

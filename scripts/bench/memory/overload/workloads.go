@@ -12,6 +12,7 @@ import (
 	"cloud.google.com/go/pubsub/v2/apiv1/pubsubpb"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/awsjson"
 	"github.com/flotilla-log/flotilla/client"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -179,7 +180,7 @@ func (s *session) kafkaFetch(ctx context.Context, _ string) error {
 }
 
 func (s *session) callSQS(ctx context.Context, action string, body ...string) (int, error) {
-	return s.request(ctx, http.MethodPost, s.sqs[s.broker], http.Header{"X-Amz-Target": {"AmazonSQS." + action}}, body...)
+	return s.request(ctx, http.MethodPost, s.sqs[s.broker], awsjson.SQS.Header(action), body...)
 }
 
 func (s *session) sqsSend(ctx context.Context, id string) error {

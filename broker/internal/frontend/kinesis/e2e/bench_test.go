@@ -16,6 +16,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/awsjson"
 )
 
 // BenchmarkOneShard puts random records into one shard with 3 replicas. One operation is 500 records of 1 KiB, and 12
@@ -26,7 +27,7 @@ func BenchmarkOneShard(b *testing.B) {
 	defer web.CloseIdleConnections()
 	post := func(id api.BrokerID, op, encoding string, body []byte) error {
 		req, _ := http.NewRequest("POST", "http://"+cluster.Broker(id).Addr("kinesis"), bytes.NewReader(body))
-		req.Header.Set("X-Amz-Target", "Kinesis_20131202."+op)
+		req.Header = awsjson.Kinesis.Header(op)
 		req.Header.Set("Content-Type", "application/x-amz-"+encoding+"-1.1")
 		resp, err := web.Do(req)
 		if err != nil {

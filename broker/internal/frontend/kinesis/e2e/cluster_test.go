@@ -27,6 +27,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/awsjson"
 	"github.com/flotilla-log/flotilla/broker/secure"
 	"github.com/flotilla-log/flotilla/client"
 )
@@ -65,16 +66,14 @@ func (c *caller) must(err error) {
 }
 
 func (c *caller) open(op, members string) io.ReadCloser {
-	body := "{" + members + "}"
-	req, err := http.NewRequest("POST", c.urls[int(c.turn.Add(1))%len(c.urls)], strings.NewReader(body))
-	c.must(err)
-	req.Header.Set("X-Amz-Target", "Kinesis_20131202."+op)
-	req.Header.Set("Content-Type", "application/x-amz-json-1.1")
+	kinesis := awsjson.Client{Service: awsjson.Kinesis, URL: c.urls[int(c.turn.Add(1))%len(c.urls)], HTTP: c.web}
 	if c.keys.HasKeys() {
-		hash := fmt.Sprintf("%x", sha256.Sum256([]byte(body)))
-		c.must(v4.NewSigner().SignHTTP(c.Context(), c.keys, req, hash, "kinesis", "us-east-1", time.Now()))
+		kinesis.Sign = func(req *http.Request, body []byte) error {
+			hash := fmt.Sprintf("%x", sha256.Sum256(body))
+			return v4.NewSigner().SignHTTP(c.Context(), c.keys, req, hash, "kinesis", "us-east-1", time.Now())
+		}
 	}
-	resp, err := c.web.Do(req)
+	resp, err := kinesis.Do(c.Context(), op, "{"+members+"}")
 	c.must(err)
 	return resp.Body
 }
