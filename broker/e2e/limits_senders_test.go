@@ -21,6 +21,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/awsjson"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/pulsar"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
@@ -317,30 +318,27 @@ func mqttSender(s *sendTrial, name string) func() error {
 // pulsarSender reconnects its producer after a refusal, as clients do.
 func pulsarSender(s *sendTrial, name string) func() error {
 	s.c.CreateTopic(name, 1, 1)
-	c := s.dial("pulsar")
-	ask := func(frame []byte) any {
-		for err := c.write(frame); ; {
-			if err == nil {
-				frame, err = c.frame()
+	c := pulsar.New(s.dial("pulsar").Conn, sendTimeout)
+	next := func() any {
+		for {
+			answer := c.Next()
+			if c.Err != nil {
+				return c.Err
 			}
-			if err != nil {
-				return err
-			}
-			switch answer, _, _ := wire.Decode(frame); answer.(type) {
-			case *wire.Ping, *wire.CloseProducer:
-			default:
+			if _, closed := answer.(*wire.CloseProducer); !closed {
 				return answer
 			}
 		}
 	}
 	producer := &wire.Producer{Topic: "persistent://public/default/" + name}
-	ask(wire.Append(nil, &wire.Connect{ClientVersion: "Pulsar-CPP-v3.7.0", ProtocolVersion: 21}))
-	ask(wire.Append(nil, producer))
-	m := wire.Metadata{PublishTime: time.Now().UnixMilli()}
+	pulsar.Ask[wire.Connected](c, &wire.Connect{ClientVersion: "Pulsar-CPP-v3.7.0", ProtocolVersion: 21})
+	pulsar.Ask[wire.ProducerSuccess](c, producer)
+	s.ok(c.Err)
+	var m wire.Metadata
 	return func() error {
 		m.Sequence++
-		answer := ask(wire.AppendWith(nil, &wire.Send{Sequence: m.Sequence},
-			func(b []byte) []byte { return append(m.Append(b), 'x') }))
+		c.Publish(m, "x")
+		answer := next()
 		if _, stored := answer.(*wire.SendReceipt); stored {
 			return nil
 		}
@@ -349,7 +347,8 @@ func pulsarSender(s *sendTrial, name string) func() error {
 			return fmt.Errorf("the send got %+v", answer)
 		}
 		producer.Epoch++
-		answer = ask(wire.Append(nil, producer))
+		c.Send(producer)
+		answer = next()
 		if e, _ := answer.(*wire.Error); e == nil || e.Code != wire.PersistenceError {
 			return fmt.Errorf("the reconnection got %+v", answer)
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/audit"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/pulsar"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
 	"github.com/flotilla-log/flotilla/client"
@@ -131,7 +132,7 @@ func TestAuditExplainsRefusedConnections(t *testing.T) {
 		"STOMP", "User:broker-1", "RESOURCE_LOCKED", "client-id till", "already connected")
 
 	const amqp10WithoutSASL = "AMQP\x00\x01\x00\x00"
-	const pulsarConnect = "\x00\x00\x00\x0d\x00\x00\x00\x09" + "\x08\x02\x12\x05\x0a\x01x\x20\x0f"
+	pulsarConnect := string(pulsar.Frame(&pulsar.Connect{ClientVersion: "x", ProtocolVersion: 15}))
 	kafka, err := kgo.NewClient(kgo.SeedBrokers(s.Broker(1).KafkaAddr()), kgo.DialTLSConfig(s.userTLS))
 	s.must(err)
 	defer kafka.Close()

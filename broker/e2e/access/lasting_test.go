@@ -23,6 +23,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/pulsar"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
@@ -264,17 +265,14 @@ func connectingOpenWire(h *holder, listener string) func() error {
 }
 
 func connectingPulsar(h *holder, listener string) func() error {
-	c := &pulsarClient{t: h.trial, conn: h.dial(listener, h.certificate)}
+	c := &pulsarClient{pulsar.New(h.dial(listener, h.certificate), 0), h.trial}
 	login := &wire.Connect{ClientVersion: "Pulsar-Java-v4.0.0", ProtocolVersion: 21, AuthMethod: "tls"}
 	if h.secret() != "" {
 		login.AuthMethod, login.AuthData = "token", []byte(cmp.Or(h.token, h.login()+":"+h.password))
 	}
 	c.ask(login)
-	awaitPing := h.reading(c.conn)
 	return func() error {
-		if err := awaitPing(); err != nil {
-			return err
-		}
-		return errorOf(c.conn.Write(wire.Append(nil, &wire.Pong{})))
+		c.Next()
+		return h.checked(c.Content, c.Err)
 	}
 }

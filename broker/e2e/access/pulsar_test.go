@@ -1,14 +1,12 @@
 package access
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"slices"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
 )
 
@@ -64,13 +62,12 @@ const (
 
 // pulsarClient has at most one producer or consumer.
 type pulsarClient struct {
-	t       *trial
-	conn    net.Conn
-	content []byte // of the last frame
+	*pulsar.Conn
+	t *trial
 }
 
 func (t *trial) dialPulsar() *pulsarClient {
-	c := &pulsarClient{t: t, conn: t.dial("pulsar", t.certificate)}
+	c := &pulsarClient{pulsar.New(t.dial("pulsar", t.certificate), 0), t}
 	login := &wire.Connect{ClientVersion: "Pulsar-Java-v4.0.0", ProtocolVersion: 21, AuthMethod: "tls"}
 	if t.sendsPassword(t.certificate) {
 		login.AuthMethod, login.AuthData = "basic", []byte(t.plain.user+":"+t.plain.password)
@@ -79,30 +76,16 @@ func (t *trial) dialPulsar() *pulsarClient {
 	return c
 }
 
-func (c *pulsarClient) write(frame []byte) { must(c.t.T, errorOf(c.conn.Write(frame))) }
-
 func (c *pulsarClient) ask(command any) any {
-	c.write(wire.Append(nil, command))
+	c.Send(command)
 	return c.read()
-}
-
-// readFrame reads a frame that begins with its size.
-func (t *trial) readFrame(r io.Reader) []byte {
-	var size uint32
-	must(t.T, binary.Read(r, binary.BigEndian, &size))
-	frame := make([]byte, size)
-	must(t.T, errorOf(io.ReadFull(r, frame)))
-	return frame
 }
 
 // read returns the next command, and notes a refusal.
 func (c *pulsarClient) read() any {
-	command, content, err := wire.Decode(c.t.readFrame(c.conn))
-	must(c.t.T, err)
-	c.content = content
+	command := c.Next()
+	must(c.t.T, c.Err)
 	switch command := command.(type) {
-	case *wire.Ping:
-		return c.ask(&wire.Pong{})
 	case *wire.Error:
 		c.t.note(errors.New(command.Message))
 	case *wire.SendError:
@@ -122,9 +105,7 @@ func producing(delay time.Duration) func(*trial) func() {
 			if delay > 0 {
 				m.DeliverAt = m.PublishTime + delay.Milliseconds()
 			}
-			c.write(wire.AppendWith(nil, &wire.Send{Sequence: m.Sequence}, func(b []byte) []byte {
-				return append(m.Append(b), t.body...)
-			}))
+			c.Publish(m, t.body)
 			c.read()
 		}
 	}
@@ -133,11 +114,12 @@ func producing(delay time.Duration) func(*trial) func() {
 func (c *pulsarClient) consume(s *wire.Subscribe) (move func()) {
 	s.Subscription, s.Earliest = c.t.own, true
 	c.ask(s)
-	c.write(wire.Append(nil, &wire.Flow{Permits: 10}))
+	c.Send(&wire.Flow{Permits: 10})
+	must(c.t.T, c.Err)
 	return func() {
 		c.t.receiveEventually(func() (any, error) {
 			c.read()
-			return string(c.content), nil
+			return string(c.Content), nil
 		})
 	}
 }

@@ -2,8 +2,8 @@ package access
 
 import (
 	"errors"
-	"time"
 
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
 )
 
@@ -17,9 +17,8 @@ func producingInTransactions(t *trial) func() {
 			t.note(errors.New(txn.Message))
 			return
 		}
-		m := wire.Metadata{Sequence: int64(t.moves), PublishTime: time.Now().UnixMilli()}
-		c.write(wire.AppendWith(nil, &wire.Send{Sequence: m.Sequence, TxnMost: &txn.Most, TxnLeast: &txn.Least},
-			func(b []byte) []byte { return append(m.Append(b), t.body...) }))
+		m := wire.Metadata{Sequence: int64(t.moves)}
+		c.Write(pulsar.Entry(wire.Send{Sequence: m.Sequence, TxnMost: &txn.Most, TxnLeast: &txn.Least}, m, t.body))
 		c.read()
 		coordinator.ask(&wire.EndTxn{Most: txn.Most, Least: txn.Least, Action: new(int32(wire.Commit))})
 	}

@@ -19,9 +19,9 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/pulsar"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
-	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
 	"github.com/flotilla-log/flotilla/client"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
@@ -103,7 +103,7 @@ func testDisconnectOpenWire(s suite) {
 
 func testDisconnectPulsar(s suite) {
 	nc := dialListener(s.root(), "pulsar")
-	s.ok(nc.Write(wire.Append(nil, &wire.Connect{ClientVersion: "conns-pulsar", ProtocolVersion: 21})))
+	s.ok(nc.Write(pulsar.Frame(&pulsar.Connect{ClientVersion: "conns-pulsar", ProtocolVersion: 21})))
 	disconnectClient(s, "pulsar", "conns-pulsar")
 	readUntilClosed(s, nc)
 }

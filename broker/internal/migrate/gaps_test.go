@@ -5,7 +5,6 @@ import (
 	"net/url"
 	"os"
 	"testing"
-	"time"
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
@@ -31,28 +30,18 @@ var gapKinds = append(logsWithGaps, kind{"backup", feature.Backup, writeBackup, 
 // pulsarGapMessages is how many messages writePulsarGaps sends. They fill several segments.
 const pulsarGapMessages = 60
 
-// sendPulsar sends one message with the consumer's producer, and returns its ID.
-func (c pulsarConsumer) sendPulsar(sequence int64, payload []byte) wire.MessageID {
-	frame := wire.AppendWith(nil, &wire.Send{Sequence: sequence}, func(b []byte) []byte {
-		b = (&wire.Metadata{Sequence: sequence, PublishTime: time.Now().UnixMilli()}).Append(b)
-		return append(b, payload...)
-	})
-	receipt, _ := askPulsar[wire.SendReceipt](c, frame)
-	return receipt.ID
-}
-
 // writePulsarGaps leaves a topic that has lost the acknowledged messages behind its first one.
 func writePulsarGaps(s *session, name string) {
 	s.createTopic(name, settings{"retention.bytes": "0"})
 	topic := "persistent://public/default/" + name
 	c := s.pulsarConsumer(topic)
-	askPulsar[wire.ProducerSuccess](c, wire.Append(nil, &wire.Producer{Topic: topic}))
-	c.sendPulsar(0, []byte("old"))
+	askPulsar[wire.ProducerSuccess](c, &wire.Producer{Topic: topic})
+	c.publish(wire.Metadata{}, "old")
 	for n := int64(1); n < pulsarGapMessages; n++ {
-		id := c.sendPulsar(n, sample(n).GetValue())
-		askPulsar[wire.AckResponse](c, wire.Append(nil, &wire.Ack{RequestID: new(uint64), IDs: []wire.MessageID{id}}))
+		id := c.publish(wire.Metadata{Sequence: n}, string(sample(n).GetValue()))
+		askPulsar[wire.AckResponse](c, &wire.Ack{RequestID: new(uint64), IDs: []wire.MessageID{id}})
 	}
-	askPulsar[wire.Success](c, wire.Append(nil, &wire.CloseConsumer{}))
+	askPulsar[wire.Success](c, &wire.CloseConsumer{})
 	s.eventually("the acknowledged messages are removed", func() bool {
 		return len(s.read(name, 0, false)) < pulsarGapMessages/2
 	})
@@ -64,13 +53,13 @@ func checkPulsarGaps(s *session, name string) {
 		s.Errorf("%d records are left", left)
 	}
 	s.produceValues(name, "new")
-	c, permit := s.pulsarConsumer("persistent://public/default/"+name), wire.Append(nil, &wire.Flow{Permits: 1})
+	c, permit := s.pulsarConsumer("persistent://public/default/"+name), &wire.Flow{Permits: 1}
 	for i, want := range []string{"old", "new"} {
-		m, content := askPulsar[wire.Message](c, permit)
+		m := askPulsar[wire.Message](c, permit)
 		equal(s, "the entry of "+want, m.ID.Entry, int64(i)*pulsarGapMessages)
-		equal(s, "the message ends with "+want, bytes.HasSuffix(content, []byte(want)), true)
+		equal(s, "the message ends with "+want, bytes.HasSuffix(c.conn.Content, []byte(want)), true)
 	}
-	askPulsar[wire.Success](c, wire.Append(nil, &wire.CloseConsumer{}))
+	askPulsar[wire.Success](c, &wire.CloseConsumer{})
 }
 
 // checkGaps checks the logs of all rounds up to the last one, at the broker that leads them.

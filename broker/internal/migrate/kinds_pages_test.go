@@ -21,7 +21,7 @@ const pagedMessages = 90_000
 func writePulsarPages(s *session, name string) {
 	topic := "persistent://public/default/" + name
 	c, due := s.pulsarConsumer(topic), record.Due(time.Now().AddDate(100, 0, 0))
-	askPulsar[wire.Success](c, wire.Append(nil, &wire.Subscribe{Topic: topic, Subscription: "s", Type: 1}))
+	askPulsar[wire.Success](c, &wire.Subscribe{Topic: topic, Subscription: "s", Type: 1})
 	var records []*kgo.Record
 	for range pagedMessages {
 		records = append(records, &kgo.Record{Topic: name, Headers: []kgo.RecordHeader{{Key: due.Key, Value: due.Value}}})
@@ -30,17 +30,17 @@ func writePulsarPages(s *session, name string) {
 	// Eviction takes several rounds of the dispatcher, and each delivery forces one.
 	for range 8 {
 		ok(s, s.kafka.ProduceSync(s.ctx, &kgo.Record{Topic: name}).FirstErr())
-		m, _ := askPulsar[wire.Message](c, wire.Append(nil, &wire.Flow{Permits: 1}))
-		askPulsar[wire.AckResponse](c, wire.Append(nil, &wire.Ack{RequestID: new(uint64), IDs: []wire.MessageID{m.ID}}))
+		m := askPulsar[wire.Message](c, &wire.Flow{Permits: 1})
+		askPulsar[wire.AckResponse](c, &wire.Ack{RequestID: new(uint64), IDs: []wire.MessageID{m.ID}})
 	}
-	askPulsar[wire.Success](c, wire.Append(nil, &wire.CloseConsumer{}))
+	askPulsar[wire.Success](c, &wire.CloseConsumer{})
 }
 
 func checkPulsarPages(s *session, name string) {
 	c := s.pulsarConsumer("persistent://public/default/" + name)
-	stats, _ := askPulsar[wire.ConsumerStatsResponse](c, wire.Append(nil, &wire.ConsumerStats{}))
+	stats := askPulsar[wire.ConsumerStatsResponse](c, &wire.ConsumerStats{})
 	equal(s, "the backlog", stats.Backlog, int64(pagedMessages))
-	askPulsar[wire.Success](c, wire.Append(nil, &wire.CloseConsumer{}))
+	askPulsar[wire.Success](c, &wire.CloseConsumer{})
 }
 
 // An Exclusive consumer delays nothing itself, so the delayed messages of its subscription are those in pages.

@@ -2,7 +2,6 @@ package migrate_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -24,23 +23,20 @@ func writePulsarPolicies(s *session, name string) {
 	s.pulsarAdmin("PUT", "namespaces/public/"+name, "{"+backlogPolicies+"}", "")
 	s.pulsarAdmin("PUT", "non-persistent/public/"+name+"/t", "", "")
 	c := s.pulsarConsumer(topic)
-	askPulsar[wire.ProducerSuccess](c, wire.Append(nil, &wire.Producer{Topic: topic}))
+	askPulsar[wire.ProducerSuccess](c, &wire.Producer{Topic: topic})
 	for n := range int64(2) {
-		m := wire.Metadata{Sequence: n, PublishTime: time.Now().UnixMilli(), Key: []byte("k")}
-		askPulsar[wire.SendReceipt](c, wire.AppendWith(nil, &wire.Send{Sequence: n}, func(b []byte) []byte {
-			return append(m.Append(b), "value"...)
-		}))
+		c.publish(wire.Metadata{Sequence: n, Key: []byte("k")}, "value")
 	}
-	askPulsar[wire.Success](c, wire.Append(nil, &wire.CloseConsumer{}))
+	askPulsar[wire.Success](c, &wire.CloseConsumer{})
 	s.eventually("the compaction", func() bool { return firstCompacted(c, topic) == 1 })
 }
 
 // firstCompacted returns the first entry that a reader with readCompacted gets. c has no consumer.
 func firstCompacted(c pulsarConsumer, topic string) int64 {
-	askPulsar[wire.Success](c, wire.Append(nil, &wire.Subscribe{Topic: topic, Subscription: "reader", Earliest: true,
-		Durable: new(false), ReadCompacted: true}))
-	m, _ := askPulsar[wire.Message](c, wire.Append(nil, &wire.Flow{Permits: 1}))
-	askPulsar[wire.Success](c, wire.Append(nil, &wire.CloseConsumer{}))
+	askPulsar[wire.Success](c, &wire.Subscribe{Topic: topic, Subscription: "reader", Earliest: true,
+		Durable: new(false), ReadCompacted: true})
+	m := askPulsar[wire.Message](c, &wire.Flow{Permits: 1})
+	askPulsar[wire.Success](c, &wire.CloseConsumer{})
 	return m.ID.Entry
 }
 
@@ -49,7 +45,7 @@ func checkPulsarPolicies(s *session, name string) {
 	s.pulsarAdmin("GET", "namespaces/public/"+name, "", backlogPolicies)
 	s.pulsarAdmin("GET", "non-persistent/public/"+name, "", "non-"+topic)
 	c := s.pulsarConsumer(topic)
-	askPulsar[wire.Success](c, wire.Append(nil, &wire.CloseConsumer{}))
+	askPulsar[wire.Success](c, &wire.CloseConsumer{})
 	if first := firstCompacted(c, topic); first != 1 {
 		s.Fatalf("the compacted topic begins at %d, want 1", first)
 	}

@@ -17,24 +17,22 @@ func describedMessage() wire.Metadata {
 func writeScheduled(s *session, name string) {
 	topic := "persistent://public/default/" + name
 	c := s.pulsarConsumer(topic)
-	askPulsar[wire.ProducerSuccess](c, wire.Append(nil, &wire.Producer{Topic: topic}))
+	askPulsar[wire.ProducerSuccess](c, &wire.Producer{Topic: topic})
 	for _, m := range []wire.Metadata{{Producer: "p", DeliverAt: time.Now().Add(century).UnixMilli()}, describedMessage()} {
-		m.PublishTime = time.Now().UnixMilli()
-		askPulsar[wire.SendReceipt](c, wire.AppendWith(nil, &wire.Send{Sequence: m.Sequence},
-			func(b []byte) []byte { return append(m.Append(b), "body"...) }))
+		c.publish(m, "body")
 	}
-	askPulsar[wire.Success](c, wire.Append(nil, &wire.CloseConsumer{}))
+	askPulsar[wire.Success](c, &wire.CloseConsumer{})
 }
 
 func checkScheduled(s *session, name string) {
 	topic := "persistent://public/default/" + name
 	c := s.pulsarConsumer(topic)
-	askPulsar[wire.Success](c, wire.Append(nil, &wire.CloseConsumer{}))
-	askPulsar[wire.Success](c, wire.Append(nil, &wire.Subscribe{Topic: topic, Subscription: "s", ConsumerID: 1,
-		Type: int32(pulsar.Shared)}))
-	_, content := askPulsar[wire.Message](c, wire.Append(nil, &wire.Flow{ConsumerID: 1, Permits: 1}))
+	askPulsar[wire.Success](c, &wire.CloseConsumer{})
+	askPulsar[wire.Success](c, &wire.Subscribe{Topic: topic, Subscription: "s", ConsumerID: 1,
+		Type: int32(pulsar.Shared)})
+	askPulsar[wire.Message](c, &wire.Flow{ConsumerID: 1, Permits: 1})
 	var got wire.Metadata
-	equal(s, "payload", string(try(got.Decode(content)).must(s)), "body")
+	equal(s, "payload", string(try(got.Decode(c.conn.Content)).must(s)), "body")
 	want := describedMessage()
 	equal(s, "the due message", []any{got.Sequence, got.Key, got.OrderingKey, got.EventTime, got.Properties},
 		[]any{want.Sequence, want.Key, want.OrderingKey, want.EventTime, want.Properties})

@@ -2,7 +2,6 @@ package migrate_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
@@ -16,12 +15,11 @@ import (
 func sendSequenced(s *session, name string) []int64 {
 	topic := "persistent://public/default/" + name
 	c := s.pulsarConsumer(topic)
-	created, _ := askPulsar[wire.ProducerSuccess](c, wire.Append(nil, &wire.Producer{Topic: topic, Name: "p"}))
-	m := wire.Metadata{Sequence: 7, PublishTime: time.Now().UnixMilli()}
-	receipt, _ := askPulsar[wire.SendReceipt](c, wire.AppendWith(nil, &wire.Send{Sequence: 7}, m.Append))
-	askPulsar[wire.Success](c, wire.Append(nil, &wire.CloseProducer{}))
-	askPulsar[wire.Success](c, wire.Append(nil, &wire.CloseConsumer{}))
-	return []int64{created.LastSequence, receipt.ID.Entry}
+	created := askPulsar[wire.ProducerSuccess](c, &wire.Producer{Topic: topic, Name: "p"})
+	id := c.publish(wire.Metadata{Sequence: 7}, "")
+	askPulsar[wire.Success](c, &wire.CloseProducer{})
+	askPulsar[wire.Success](c, &wire.CloseConsumer{})
+	return []int64{created.LastSequence, id.Entry}
 }
 
 func writeSequenceIDs(s *session, name string) {
@@ -59,7 +57,7 @@ func TestSequenceIDsAreResetWithoutAProducer(t *testing.T) {
 	s.pulsarAdmin("POST", policy, "false", "")
 	s.eventually("the reset", func() bool { return string(leader.ProducerState()) != before })
 	s.pulsarAdmin("POST", policy, "true", "")
-	askPulsar[wire.Success](consumer, wire.Append(nil, &wire.CloseConsumer{}))
+	askPulsar[wire.Success](consumer, &wire.CloseConsumer{})
 	equal(s, "a new message", sendSequenced(s, "sequences"), []int64{-1, 1})
 }
 

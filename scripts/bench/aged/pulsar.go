@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -11,71 +10,60 @@ import (
 	"strings"
 	"time"
 
-	"github.com/flotilla-log/flotilla/scripts/internal/pulsarwire"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/pulsar"
 )
 
 const (
 	pulsarTopics                          = 3000
 	sharingConsumers, sharedMessages      = 100, 500_000
 	pulsarKeys, pulsarWindow, pulsarBytes = 10_000, 1000, 300
-	exclusiveType, sharedType, keyedType  = 0, 1, 3
-	keyField, dueField, earliestField     = 6, 19, 13
 	pulsarDelayed, pulsarDelayedPerSecond = 1_000_000, 5000
 )
 
 func pulsarName(topic string) string { return "persistent://public/default/" + topic }
 
-type bufferedConn struct {
-	net.Conn
-	in *bufio.Reader
-}
-
-func (c bufferedConn) Read(p []byte) (int, error) { return c.in.Read(p) }
-
 // connectPulsar connects until ctx ends. The result has the error.
-func connectPulsar(ctx context.Context, addr string) *pulsarwire.Conn {
+func connectPulsar(ctx context.Context, addr string) *pulsar.Conn {
 	socket, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
 	if err != nil {
-		return &pulsarwire.Conn{Err: err}
+		return &pulsar.Conn{Err: err}
 	}
 	context.AfterFunc(ctx, func() { _ = socket.Close() })
-	c := &pulsarwire.Conn{Socket: bufferedConn{socket, bufio.NewReader(socket)}, Timeout: time.Hour}
-	c.Send(pulsarwire.Connect, pulsarwire.Fields{1: "aged", 4: 19}, "")
-	c.Await(pulsarwire.Connected)
+	c := pulsar.New(socket, time.Hour)
+	pulsar.Ask[pulsar.Connected](c, &pulsar.Connect{ClientVersion: "aged", ProtocolVersion: 19})
 	return c
 }
 
 // dialPulsar connects to the leader of a topic.
-func (t *trial) dialPulsar(ctx context.Context, topic string) *pulsarwire.Conn {
+func (t *trial) dialPulsar(ctx context.Context, topic string) *pulsar.Conn {
 	addrs := t.addrs("pulsar")
 	c := connectPulsar(ctx, addrs[rand.IntN(len(addrs))])
 	defer c.Close()
-	c.Send(pulsarwire.Lookup, pulsarwire.Fields{1: pulsarName(topic), 2: 0}, "")
-	leader, found := strings.CutPrefix(c.Await(pulsarwire.LookupResponse).Text(1), "pulsar://")
+	answer := pulsar.Ask[pulsar.LookupResponse](c, &pulsar.Lookup{Topic: pulsarName(topic)})
+	leader, found := strings.CutPrefix(answer.URL, "pulsar://")
 	if !found {
-		return &pulsarwire.Conn{Err: errors.Join(c.Err, errors.New("the lookup has failed"))}
+		return &pulsar.Conn{Err: errors.Join(c.Err, errors.New("the lookup has failed"))}
 	}
 	return connectPulsar(ctx, leader)
 }
 
 // producePulsar sends messages once. message returns a body, and adds to its metadata.
 func (t *trial) producePulsar(
-	ctx context.Context, topic string, count int, message func(i int, metadata pulsarwire.Fields) string,
+	ctx context.Context, topic string, count int, message func(i int, metadata *pulsar.Metadata) string,
 ) error {
 	ctx, disconnect := context.WithCancel(ctx)
 	defer disconnect()
 	c := t.dialPulsar(ctx, topic)
-	c.Send(pulsarwire.Producer, pulsarwire.Fields{1: pulsarName(topic), 2: 0, 3: 0}, "")
-	c.Await(pulsarwire.ProducerSuccess)
+	pulsar.Ask[pulsar.ProducerSuccess](c, &pulsar.Producer{Topic: pulsarName(topic)})
 	for sent, answered := 0, 0; answered < count && c.Err == nil; {
 		if sent == count || sent-answered == pulsarWindow {
-			c.Await(pulsarwire.Receipt)
+			pulsar.Await[pulsar.SendReceipt](c)
 			answered++
 			continue
 		}
-		metadata := pulsarwire.Fields{1: "aged", 2: sent, 3: int(time.Now().UnixMilli())}
-		body := message(sent, metadata)
-		c.Send(pulsarwire.Send, pulsarwire.Fields{1: 0, 2: sent}, pulsarwire.Sized(metadata.Encode())+body)
+		metadata := pulsar.Metadata{Producer: "aged", Sequence: int64(sent)}
+		body := message(sent, &metadata)
+		c.Publish(metadata, body)
 		sent++
 	}
 	return c.Err
@@ -85,22 +73,22 @@ func (t *trial) producePulsar(
 func (t *trial) keepPulsarConsumer(ctx context.Context, y *tally, topic string, kind int, got func(body string) error) {
 	y.keep(ctx, func(ctx context.Context) error {
 		c := t.dialPulsar(ctx, topic)
-		c.Send(pulsarwire.Subscribe,
-			pulsarwire.Fields{1: pulsarName(topic), 2: fmt.Sprint("type-", kind), 3: kind, 4: 0, 5: 0, earliestField: 1}, "")
-		c.Await(pulsarwire.Success)
+		pulsar.Ask[pulsar.Success](c, &pulsar.Subscribe{Topic: pulsarName(topic), Subscription: fmt.Sprint("type-", kind),
+			Type: int32(kind), Earliest: true})
 		const half = 100
-		c.Send(pulsarwire.Flow, pulsarwire.Fields{1: 0, 2: 2 * half}, "")
+		c.Send(&pulsar.Flow{Permits: 2 * half})
 		for count := 1; ; count++ {
-			id := c.Await(pulsarwire.Message).Text(2)
+			id := pulsar.Await[pulsar.Message](c).ID
+			body := c.Payload()
 			if c.Err != nil {
 				return c.Err
 			}
-			if err := got(c.Payload()); err != nil {
+			if err := got(body); err != nil {
 				y.violate(err)
 			}
-			c.Send(pulsarwire.Ack, pulsarwire.Fields{1: 0, 2: 0, 3: id}, "")
+			c.Send(&pulsar.Ack{IDs: []pulsar.MessageID{id}})
 			if count%half == 0 {
-				c.Send(pulsarwire.Flow, pulsarwire.Fields{1: 0, 2: half}, "")
+				c.Send(&pulsar.Flow{Permits: half})
 			}
 		}
 	})
@@ -117,7 +105,7 @@ func (t *trial) manyPulsarTopics(ctx context.Context) error {
 		return err
 	}
 	for i := range topics {
-		t.keepPulsarConsumer(ctx, y, name(i), exclusiveType, func(body string) error {
+		t.keepPulsarConsumer(ctx, y, name(i), pulsar.Exclusive, func(body string) error {
 			number, err := numberOf(body)
 			y.add(number, i)
 			return err
@@ -125,7 +113,7 @@ func (t *trial) manyPulsarTopics(ctx context.Context) error {
 	}
 	return t.inTwoRounds(ctx, y, name(0), func(number int) error {
 		return t.producePulsar(ctx, name(number), 1,
-			func(int, pulsarwire.Fields) string { return numbered(number, pulsarBytes) })
+			func(int, *pulsar.Metadata) string { return numbered(number, pulsarBytes) })
 	})
 }
 
@@ -138,8 +126,8 @@ func (t *trial) sharedPulsar(ctx context.Context) error {
 		return err
 	}
 	err := t.timed("Sending", func() error {
-		return t.producePulsar(ctx, topic, count, func(i int, metadata pulsarwire.Fields) string {
-			metadata[keyField] = strconv.Itoa(i % pulsarKeys)
+		return t.producePulsar(ctx, topic, count, func(i int, metadata *pulsar.Metadata) string {
+			metadata.Key = []byte(strconv.Itoa(i % pulsarKeys))
 			return numbered(i, pulsarBytes)
 		})
 	})
@@ -147,12 +135,12 @@ func (t *trial) sharedPulsar(ctx context.Context) error {
 		return err
 	}
 	for range t.scaled(sharingConsumers) {
-		t.keepPulsarConsumer(ctx, y, topic, sharedType, func(body string) error {
+		t.keepPulsarConsumer(ctx, y, topic, pulsar.Shared, func(body string) error {
 			number, err := numberOf(body)
 			y.add(number, noKey)
 			return err
 		})
-		t.keepPulsarConsumer(ctx, y, topic, keyedType, func(body string) error {
+		t.keepPulsarConsumer(ctx, y, topic, pulsar.KeyShared, func(body string) error {
 			number, err := numberOf(body)
 			y.add(count+number, number%pulsarKeys)
 			return err
@@ -173,7 +161,7 @@ func (t *trial) delayedPulsar(ctx context.Context) error {
 	for i := range dues {
 		dues[i] = first + rand.Int64N(spanMs)
 	}
-	t.keepPulsarConsumer(ctx, y, topic, sharedType, func(body string) error {
+	t.keepPulsarConsumer(ctx, y, topic, pulsar.Shared, func(body string) error {
 		number, err := numberOf(body)
 		if err == nil && time.Now().UnixMilli() < dues[number] {
 			return fmt.Errorf("message %d is early", number)
@@ -182,8 +170,8 @@ func (t *trial) delayedPulsar(ctx context.Context) error {
 		return err
 	})
 	err := t.timed("Sending", func() error {
-		return t.producePulsar(ctx, topic, len(dues), func(i int, metadata pulsarwire.Fields) string {
-			metadata[dueField] = int(dues[i])
+		return t.producePulsar(ctx, topic, len(dues), func(i int, metadata *pulsar.Metadata) string {
+			metadata.DeliverAt = dues[i]
 			return numbered(i, pulsarBytes)
 		})
 	})

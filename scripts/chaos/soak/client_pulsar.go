@@ -7,28 +7,32 @@ import (
 	"net"
 	"strings"
 
-	"github.com/flotilla-log/flotilla/scripts/internal/pulsarwire"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/pulsar"
 )
 
-var sized = pulsarwire.Sized
+func pulsarLogin(user, password string) *pulsar.Connect {
+	return &pulsar.Connect{ClientVersion: "soak", ProtocolVersion: 20, AuthMethod: "basic",
+		AuthData: []byte(user + ":" + password)}
+}
 
-func (w *workload) dialPulsar(addr string) *pulsarwire.Conn {
-	c := &pulsarwire.Conn{Timeout: attemptTimeout}
+func (w *workload) dialPulsar(addr string) *pulsar.Conn {
 	dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: attemptTimeout}, Config: w.serverTLS}
-	c.Socket, c.Err = dialer.DialContext(w.ctx, "tcp", addr)
-	c.Send(pulsarwire.Connect, pulsarwire.Fields{1: "soak", 3: appUser + ":" + w.password, 4: 20, 5: "basic"}, "")
-	c.Await(pulsarwire.Connected)
+	socket, err := dialer.DialContext(w.ctx, "tcp", addr)
+	if err != nil {
+		return &pulsar.Conn{Err: err}
+	}
+	c := pulsar.New(socket, attemptTimeout)
+	pulsar.Ask[pulsar.Connected](c, pulsarLogin(appUser, w.password))
 	return c
 }
 
 // dialPulsarLeader looks a topic up through the load balancer.
-func (w *workload) dialPulsarLeader(topic string) *pulsarwire.Conn {
+func (w *workload) dialPulsarLeader(topic string) *pulsar.Conn {
 	c := w.dialPulsar(w.pulsar.Addr())
 	defer c.Close()
-	c.Send(pulsarwire.Lookup, pulsarwire.Fields{1: topic, 2: 0}, "")
-	found := c.Await(pulsarwire.LookupResponse)
-	if addr, ok := strings.CutPrefix(found.Text(2), "pulsar+ssl://"); ok {
+	found := pulsar.Ask[pulsar.LookupResponse](c, &pulsar.Lookup{Topic: topic})
+	if addr, ok := strings.CutPrefix(found.TLSURL, "pulsar+ssl://"); ok {
 		return w.dialPulsar(addr)
 	}
-	return &pulsarwire.Conn{Err: cmp.Or(c.Err, fmt.Errorf("lookup: %v", found))}
+	return &pulsar.Conn{Err: cmp.Or(c.Err, fmt.Errorf("lookup: %+v", found))}
 }

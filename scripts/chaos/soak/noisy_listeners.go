@@ -13,9 +13,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/pulsar"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	"github.com/flotilla-log/flotilla/scripts/internal/openwire"
-	"github.com/flotilla-log/flotilla/scripts/internal/pulsarwire"
 	"github.com/flotilla-log/flotilla/scripts/measure"
 )
 
@@ -27,6 +27,9 @@ type noisyListener struct {
 }
 
 func bigEndian(n uint32) string { return string(binary.BigEndian.AppendUint32(nil, n)) }
+
+// sized puts the length in front of a string.
+func sized(s string) string { return bigEndian(uint32(len(s))) + s }
 
 // addrOf returns the address of a broker's listener.
 func (n *noisyTenant) addrOf(listener string, broker int) string {
@@ -50,7 +53,6 @@ func (n *noisyTenant) listeners() []noisyListener {
 	amqpFrame := func(kind, channel byte, payload string) string {
 		return string([]byte{kind, 0, channel}) + sized(payload) + "\xce"
 	}
-	pulsarLogin := pulsarwire.Fields{1: "soak", 3: noisyUser + ":" + n.password, 4: 20, 5: "basic"}
 	return []noisyListener{
 		{"kafka", n.procs.KafkaAddrs()[0], sized("\x00\x12\x00\x00\x00\x00\x00\x01\xff\xff"), // ApiVersions
 			bigEndian(8<<20) + "\x00\x00\x00\x07\x00\x00\x00\x02\xff\xff"}, // Produce
@@ -64,9 +66,7 @@ func (n *noisyTenant) listeners() []noisyListener {
 			amqpFrame(1, 1, "\x00\x14\x00\x0a\x00")+ // channel.open
 				amqpFrame(1, 1, "\x00\x3c\x00\x28\x00\x00\x00\x01q\x00")+ // basic.publish
 				amqpFrame(2, 1, "\x00\x3c\x00\x00"+bigEndian(0)+bigEndian(4<<20)+"\x00\x00")),
-		raw("pulsar", sized(sized(
-			pulsarwire.Fields{1: pulsarwire.Connect, pulsarwire.Connect: pulsarLogin.Encode()}.Encode())),
-			bigEndian(1<<20)+bigEndian(16)),
+		raw("pulsar", string(pulsar.Frame(pulsarLogin(noisyUser, n.password))), bigEndian(1<<20)+bigEndian(16)),
 		web("sqs", "/", 4<<20),
 		raw("mqtt", "\x10\x0c\x00\x04MQTT\x04\x02\x00\x00\x00\x00", "\x30\x80\x80\x3c"), // CONNECT; PUBLISH of 960 KiB
 		web("registry", "/subjects/noise/versions", 1<<20),

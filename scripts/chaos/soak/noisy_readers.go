@@ -12,9 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/flotilla-log/flotilla/scripts/internal/pulsarwire"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/pulsar"
 )
 
 // stalledReader is a client that asks for much and then stops reading.
@@ -46,10 +45,6 @@ func (n *noisyTenant) stalledReaders() []stalledReader {
 	sqs := func(action, body string) string {
 		return send("POST", "/", "Content-Type: application/x-amz-json-1.0\r\nX-Amz-Target: AmazonSQS."+action, body)
 	}
-	pulsar := func(kind int, command pulsarwire.Fields) string {
-		base := pulsarwire.Fields{1: kind, protowire.Number(kind): command.Encode()}
-		return sized(sized(base.Encode()))
-	}
 	selector := strings.Repeat("a=1 OR ", 1100) + "a=1"
 	const subscription = "/v1/projects/soak/subscriptions/stalled"
 	return []stalledReader{
@@ -63,9 +58,10 @@ func (n *noisyTenant) stalledReaders() []stalledReader {
 		}), "\x00\x14\x00\x0b"},
 		{"pulsar", 8, login["pulsar"] + repeatFor(200, func(i int) string {
 			topic := fmt.Sprint("persistent://public/default/", noisyTopic, "-partition-", i%noisyPartitions)
-			// A non-durable Shared subscription from the earliest message.
-			subscribe := pulsarwire.Fields{1: topic, 2: fmt.Sprint("stalled-", i), 3: 1, 4: i, 5: i, 8: 0, 13: 1}
-			return pulsar(pulsarwire.Subscribe, subscribe) + pulsar(pulsarwire.Flow, pulsarwire.Fields{1: i, 2: 1000})
+			id := uint64(i)
+			subscribe := &pulsar.Subscribe{Topic: topic, Subscription: fmt.Sprint("stalled-", i), Type: pulsar.Shared,
+				ConsumerID: id, RequestID: id, Durable: new(false), Earliest: true}
+			return string(pulsar.Frame(subscribe)) + string(pulsar.Frame(&pulsar.Flow{ConsumerID: id, Permits: 1000}))
 		}), "\x08\x0d"}, // SUCCESS
 		{"mqtt", 50, login["mqtt"] + "\x82\x06\x00\x01\x00\x01#\x01", "\x90\x03\x00\x01\x01"}, // SUBSCRIBE; SUBACK
 		{"sqs", 200, sqs("CreateQueue", `{"QueueName":"idle"}`) +

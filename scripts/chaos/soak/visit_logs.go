@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/pulsar"
 	"github.com/flotilla-log/flotilla/client"
-	"github.com/flotilla-log/flotilla/scripts/internal/pulsarwire"
 )
 
 func (v visit) viaClassicGroup(ctx context.Context) error {
@@ -117,30 +117,21 @@ func (v visit) viaACLs(ctx context.Context) error {
 
 // viaPulsar abandons a non-durable subscription, or deletes a durable one.
 func (v visit) viaPulsar(context.Context) error {
-	const topic, unsubscribe = "persistent://public/default/" + lastingPulsar, 12
-	durable := 1
-	if v.abandons {
-		durable = 0
-	}
+	const topic = "persistent://public/default/" + lastingPulsar
 	c := v.dialPulsarLeader(topic)
 	defer c.Close()
-	c.Send(pulsarwire.Subscribe,
-		pulsarwire.Fields{1: topic, 2: v.id, 3: pulsarExclusive, 4: 0, 5: 0, 6: v.id, 8: durable}, "")
-	c.Await(pulsarwire.Success)
-	c.Send(pulsarwire.Producer, pulsarwire.Fields{1: topic, 2: 0, 3: 1, 4: v.id}, "")
-	c.Await(pulsarwire.ProducerSuccess)
-	metadata := pulsarwire.Fields{1: v.id, 2: 0, 3: int(time.Now().UnixMilli())}
-	c.Send(pulsarwire.Send, pulsarwire.Fields{1: 0, 2: 0}, sized(metadata.Encode())+v.id)
-	c.Await(pulsarwire.Receipt)
-	c.Send(pulsarwire.Flow, pulsarwire.Fields{1: 0, 2: 1}, "")
-	c.Await(pulsarwire.Message)
+	pulsar.Ask[pulsar.Success](c, &pulsar.Subscribe{Topic: topic, Subscription: v.id, Type: pulsar.Exclusive, Name: v.id,
+		Durable: new(!v.abandons)})
+	pulsar.Ask[pulsar.ProducerSuccess](c, &pulsar.Producer{Topic: topic, RequestID: 1, Name: v.id})
+	c.Publish(pulsar.Metadata{Producer: v.id}, v.id)
+	pulsar.Await[pulsar.SendReceipt](c)
+	pulsar.Ask[pulsar.Message](c, &pulsar.Flow{Permits: 1})
 	if c.Err != nil {
 		return c.Err
 	}
 	body := c.Payload()
 	if !v.abandons {
-		c.Send(unsubscribe, pulsarwire.Fields{1: 0, 2: 2}, "")
-		c.Await(pulsarwire.Success)
+		pulsar.Ask[pulsar.Success](c, &pulsar.Unsubscribe{RequestID: 2})
 	}
 	return errors.Join(c.Err, v.expect(body))
 }

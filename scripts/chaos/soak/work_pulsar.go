@@ -9,15 +9,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/flotilla-log/flotilla/scripts/internal/pulsarwire"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/pulsar"
 )
 
 func init() { register("pulsar", pulsarDeduplication) }
 
 const pulsarTopic = "persistent://public/default/pulses"
-
-// Types of subscriptions.
-const pulsarExclusive, pulsarShared = 0, 1
 
 // pulsarDeduplication pipelines messages, and resends them after any failure. Each must be stored once and in order,
 // and none may be delivered after its acknowledgement was confirmed.
@@ -31,7 +28,7 @@ func pulsarDeduplication(ctx context.Context, w *workload) error {
 	l := w.ledger()
 	producePulsar(w, l)
 	r := l.reader("subscription", inOrder, storedOnce)
-	w.loop(200*time.Millisecond, func(int) error { return consumePulsar(w, r, pulsarTopic, pulsarExclusive) })
+	w.loop(200*time.Millisecond, func(int) error { return consumePulsar(w, r, pulsarTopic, pulsar.Exclusive) })
 	return nil
 }
 
@@ -67,7 +64,7 @@ func (w *workload) administerPulsar(ctx context.Context, method, path, body stri
 
 func producePulsar(w *workload, l *ledger) {
 	const window = 3
-	c := &pulsarwire.Conn{Err: net.ErrClosed}
+	c := &pulsar.Conn{Err: net.ErrClosed}
 	w.send(250*time.Millisecond, func(n int) error {
 		var bodies [window]string
 		var acknowledged [window]func()
@@ -78,15 +75,14 @@ func producePulsar(w *workload, l *ledger) {
 			if c.Err != nil {
 				c.Close()
 				c = w.dialPulsarLeader(pulsarTopic)
-				c.Send(pulsarwire.Producer, pulsarwire.Fields{1: pulsarTopic, 2: 0, 3: 0, 4: "soak"}, "")
-				c.Await(pulsarwire.ProducerSuccess)
+				pulsar.Ask[pulsar.ProducerSuccess](c, &pulsar.Producer{Topic: pulsarTopic, Name: "soak"})
 			}
 			for i, body := range bodies {
-				metadata := pulsarwire.Fields{1: "soak", 2: n*window + i, 3: int(time.Now().UnixMilli())}
-				c.Send(pulsarwire.Send, pulsarwire.Fields{1: 0, 2: n*window + i}, sized(metadata.Encode())+body)
+				c.Publish(pulsar.Metadata{Producer: "soak", Sequence: int64(n*window + i)}, body)
 			}
 			for _, done := range acknowledged {
-				if c.Await(pulsarwire.Receipt) != nil {
+				pulsar.Await[pulsar.SendReceipt](c)
+				if c.Err == nil {
 					done()
 				}
 			}
@@ -95,23 +91,21 @@ func producePulsar(w *workload, l *ledger) {
 	})
 }
 
-func consumePulsar(w *workload, r *reader, topic string, kind int) error {
+func consumePulsar(w *workload, r *reader, topic string, kind int32) error {
 	c := w.dialPulsarLeader(topic)
 	defer c.Close()
 	defer context.AfterFunc(w.ctx, c.Close)()
-	c.Send(pulsarwire.Subscribe, pulsarwire.Fields{1: topic, 2: "pulses", 3: kind, 4: 0, 5: 0, 13: 1}, "") // Earliest
-	c.Await(pulsarwire.Success)
+	pulsar.Ask[pulsar.Success](c, &pulsar.Subscribe{Topic: topic, Subscription: "pulses", Type: kind, Earliest: true})
 	for {
 		asked := time.Now()
-		c.Send(pulsarwire.Flow, pulsarwire.Fields{1: 0, 2: 1}, "")
-		id := c.Await(pulsarwire.Message).Text(2)
+		id := pulsar.Ask[pulsar.Message](c, &pulsar.Flow{Permits: 1}).ID
 		if c.Err != nil {
 			return c.Err
 		}
-		entry := fmt.Sprint(pulsarwire.Decode([]byte(id))[2])
+		entry := fmt.Sprint(id.Entry)
 		r.received(c.Payload(), entry, asked)
-		c.Send(pulsarwire.Ack, pulsarwire.Fields{1: 0, 2: 0, 3: id, 8: 0}, "")
-		if response := c.Await(pulsarwire.AckResponse); response != nil && response[4] == nil {
+		response := pulsar.Ask[pulsar.AckResponse](c, &pulsar.Ack{IDs: []pulsar.MessageID{id}, RequestID: new(uint64)})
+		if c.Err == nil && response.Code == nil {
 			r.settled(entry)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/flotilla-log/flotilla/scripts/internal/pulsarwire"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/pulsar"
 )
 
 func init() { register("pulsar-scheduled", pulsarScheduled) }
@@ -19,18 +19,17 @@ func pulsarScheduled(ctx context.Context, w *workload) error {
 		return err
 	}
 	const delay, distant = 2 * time.Second, 200
-	l, c := w.ledger(), &pulsarwire.Conn{Err: net.ErrClosed}
+	l, c := w.ledger(), &pulsar.Conn{Err: net.ErrClosed}
 	schedule := func(body string, delay time.Duration) {
 		now := time.Now()
-		metadata := pulsarwire.Fields{1: "soak", 2: 0, 3: int(now.UnixMilli()), 19: int(now.Add(delay).UnixMilli())}
-		c.Send(pulsarwire.Send, pulsarwire.Fields{1: 0, 2: 0}, sized(metadata.Encode())+body)
+		c.Publish(pulsar.Metadata{Producer: "soak", PublishTime: now.UnixMilli(), DeliverAt: now.Add(delay).UnixMilli()},
+			body)
 	}
 	w.send(250*time.Millisecond, func(int) error {
 		if c.Err != nil {
 			c.Close()
 			c = w.dialPulsarLeader(remindersTopic)
-			c.Send(pulsarwire.Producer, pulsarwire.Fields{1: remindersTopic, 2: 0, 3: 0}, "")
-			c.Await(pulsarwire.ProducerSuccess)
+			pulsar.Ask[pulsar.ProducerSuccess](c, &pulsar.Producer{Topic: remindersTopic})
 		}
 		body, acknowledged := l.next("", delay)
 		for range distant {
@@ -38,7 +37,7 @@ func pulsarScheduled(ctx context.Context, w *workload) error {
 		}
 		schedule(body, delay)
 		for range distant + 1 {
-			c.Await(pulsarwire.Receipt)
+			pulsar.Await[pulsar.SendReceipt](c)
 		}
 		if c.Err == nil {
 			acknowledged()
@@ -46,6 +45,6 @@ func pulsarScheduled(ctx context.Context, w *workload) error {
 		return c.Err
 	})
 	r := l.reader("subscription")
-	w.loop(200*time.Millisecond, func(int) error { return consumePulsar(w, r, remindersTopic, pulsarShared) })
+	w.loop(200*time.Millisecond, func(int) error { return consumePulsar(w, r, remindersTopic, pulsar.Shared) })
 	return nil
 }

@@ -1,19 +1,15 @@
 package e2e
 
 import (
-	"bufio"
-	"cmp"
 	"crypto/tls"
-	"encoding/binary"
 	"errors"
-	"io"
 	"net"
 	"os"
 	"reflect"
-	"slices"
 	"testing"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
 )
 
@@ -36,9 +32,7 @@ func full(topic string) string { return "persistent://public/default/" + topic }
 // peer is a connection with at most one producer and one consumer, whose IDs are 0.
 type peer struct {
 	testing.TB
-	nc      net.Conn
-	in      *bufio.Reader
-	content []byte // of the last frame
+	conn *pulsar.Conn
 }
 
 func dial(t testing.TB, addr string, config *tls.Config) *peer {
@@ -49,7 +43,7 @@ func dial(t testing.TB, addr string, config *tls.Config) *peer {
 	}
 	t.Cleanup(func() { _ = nc.Close() })
 	must(t, nc.SetDeadline(time.Now().Add(90*time.Second)))
-	return &peer{TB: t, nc: nc, in: bufio.NewReader(nc)}
+	return &peer{TB: t, conn: pulsar.New(nc, 0)}
 }
 
 func hello(method, data string) *wire.Connect {
@@ -65,36 +59,22 @@ func (p *peer) connect(method, data string) *peer {
 
 func (p *peer) write(frames ...[]byte) *peer {
 	p.Helper()
-	_, err := p.nc.Write(slices.Concat(frames...))
-	must(p, err)
+	p.conn.Write(frames...)
+	must(p, p.conn.Err)
 	return p
 }
 
-func (p *peer) send(command any) *peer { return p.write(wire.Append(nil, command)) }
+func (p *peer) send(command any) *peer { return p.write(pulsar.Frame(command)) }
 
 func (p *peer) read() (command any, err error) {
-	var size uint32
-	if err := binary.Read(p.in, binary.BigEndian, &size); err != nil {
-		return nil, err
-	}
-	b := make([]byte, size)
-	if _, err := io.ReadFull(p.in, b); err != nil {
-		return nil, err
-	}
-	command, p.content, err = wire.Decode(b)
-	if _, ok := command.(*wire.Ping); ok {
-		return p.send(&wire.Pong{}).read()
-	}
-	return command, err
+	command = p.conn.Next()
+	return command, p.conn.Err
 }
 
 func expect[T any](p *peer) *T {
 	p.Helper()
-	command, err := p.read()
-	got, ok := command.(*T)
-	if !ok || err != nil {
-		p.Fatalf("got %T %+[1]v (%v), want %T", command, err, got)
-	}
+	got := pulsar.Await[T](p.conn)
+	must(p, p.conn.Err)
 	return got
 }
 
@@ -129,10 +109,7 @@ func (p *peer) subscribe(topic string) *peer {
 }
 
 func entry(m wire.Metadata, payload string) []byte {
-	m.PublishTime = cmp.Or(m.PublishTime, time.Now().UnixMilli())
-	return wire.AppendWith(nil, &wire.Send{Sequence: m.Sequence}, func(b []byte) []byte {
-		return append(m.Append(b), payload...)
-	})
+	return pulsar.Entry(wire.Send{Sequence: m.Sequence}, m, payload)
 }
 
 func message(sequence int64, value string) []byte {
@@ -160,7 +137,7 @@ func (p *peer) receipts(entries ...int64) *peer {
 func (p *peer) gets(values ...string) (*wire.Message, *wire.Metadata) {
 	p.Helper()
 	command, m := expect[wire.Message](p), new(wire.Metadata)
-	payload, err := m.Decode(p.content)
+	payload, err := m.Decode(p.conn.Content)
 	must(p, err)
 	got := []string{string(payload)}
 	if m.BatchSize != nil {

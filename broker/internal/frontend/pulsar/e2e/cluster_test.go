@@ -368,7 +368,7 @@ func BenchmarkProduce(b *testing.B) {
 			defer wg.Wait()
 			wg.Go(func() {
 				for range b.N {
-					_, _ = p.nc.Write(frame) // the reader reports a failure
+					_, _ = p.conn.Socket.Write(frame) // the reader reports a failure
 				}
 			})
 			for range b.N {

@@ -34,7 +34,7 @@ func TestLargeMessagesPassStalledConsumers(t *testing.T) {
 		return p.send(&wire.Flow{Permits: permits})
 	}
 	for range 9 {
-		_, err := subscribe(wire.Subscribe{}, 1).in.Peek(100)
+		_, err := subscribe(wire.Subscribe{}, 1).conn.In.Peek(100)
 		must(t, err)
 	}
 	const exclusive, shared, keyShared = 0, 1, 3
@@ -49,7 +49,7 @@ func TestLargeMessagesPassStalledConsumers(t *testing.T) {
 		}
 	}
 	for _, p := range peers {
-		must(t, p.nc.Close())
+		must(t, p.conn.Socket.Close())
 	}
 	c.brokers.Eventually("the release of the memory", func() error {
 		if used := c.poolBytes("pulsar_outboxes") + c.poolBytes("pulsar_deliveries"); used != 0 {

@@ -48,7 +48,7 @@ func largeRecord(c cluster) {
 	for i := range int32(2) {
 		ids = append(ids, expect[wire.Message](p).ID)
 		var m wire.Metadata
-		payload, err := m.Decode(p.content)
+		payload, err := m.Decode(p.conn.Content)
 		must(c, err)
 		equal(c, []int32{*m.Chunk, m.Chunks, m.ChunkedSize}, []int32{i, 2, 6 << 20})
 		joined = slices.Concat(joined, payload)

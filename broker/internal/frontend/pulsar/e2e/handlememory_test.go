@@ -68,7 +68,7 @@ func TestProducersAndConsumersAreBounded(t *testing.T) {
 			}
 			return p, used
 		})
-		must(t, p.nc.Close())
+		must(t, p.conn.Socket.Close())
 		c.brokers.Eventually("the release of the memory", func() error {
 			if used := c.handleMemory(); used > 0 {
 				return fmt.Errorf("%d bytes are charged", used)

@@ -11,6 +11,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	pulsarclient "github.com/flotilla-log/flotilla/broker/brokertest/testclient/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/base/txnid"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
@@ -50,9 +51,8 @@ func (p *peer) addPartition(t txn) wire.Code {
 }
 
 func (t txn) message(sequence int64, value string) []byte {
-	m := wire.Metadata{Sequence: sequence, PublishTime: time.Now().UnixMilli(), Transaction: &t.least}
-	return wire.AppendWith(nil, &wire.Send{Sequence: sequence, TxnMost: &t.most, TxnLeast: &t.least},
-		func(b []byte) []byte { return append(m.Append(b), value...) })
+	return pulsarclient.Entry(wire.Send{Sequence: sequence, TxnMost: &t.most, TxnLeast: &t.least},
+		wire.Metadata{Sequence: sequence, Transaction: &t.least}, value)
 }
 
 // stores reads the receipts of messages that are no duplicates.
