@@ -38,7 +38,7 @@ var firstSends = []firstSend{
 	{"amqp", amqpSender, []string{"connection.blocked: low on disk"}, 2},
 	{"amqp-tx", amqpTxSender, []string{"connection.blocked: low on disk"}, 2},
 	{"amqp10", amqp10Sender, []string{"amqp:resource-limit-exceeded", "disk is full"}, 1},
-	{"openwire", openWireSender, []string{"ResourceAllocationException", "disk is full"}, 1},
+	{"openwire", openWireSender, []string{"ExceptionResponse", "ResourceAllocationException", "disk is full"}, 1},
 	{"stomp", stompSender, []string{"ERROR", "disk is full"}, 1},
 	{"mqtt", mqttSender, []string{"DISCONNECT 0x89", "disk is full"}, 0},
 	{"pulsar", pulsarSender, []string{"PersistenceError for the send and the reconnection", "disk is full"}, 1},

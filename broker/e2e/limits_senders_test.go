@@ -3,7 +3,6 @@ package e2e
 import (
 	"bufio"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/awsjson"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/openwire"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/pulsar"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
@@ -227,42 +227,15 @@ func (c senderSocket) write(b []byte) error {
 	return err
 }
 
-// frame reads a frame that begins with its size.
-func (c senderSocket) frame() ([]byte, error) {
-	var size uint32
-	if err := binary.Read(c.in, binary.BigEndian, &size); err != nil {
-		return nil, err
-	}
-	frame := make([]byte, size)
-	_, err := io.ReadFull(c.in, frame)
-	return frame, err
-}
-
 func openWireSender(s *sendTrial, name string) func() error {
-	c := s.dial("openwire")
-	call := func(command codec.Command) error {
-		command.Head().ResponseRequired = true
-		err := c.write(codec.Append(nil, codec.MaxVersion, command))
-		for err == nil {
-			var frame []byte
-			frame, err = c.frame()
-			switch answer, _ := codec.Decode(frame, codec.MaxVersion); answer := answer.(type) {
-			case *codec.Response:
-				return nil
-			case *codec.ExceptionResponse:
-				return fmt.Errorf("%v", answer.Exception)
-			}
-		}
-		return err
-	}
-	s.ok(c.write(codec.Append(nil, codec.MaxVersion,
-		&codec.WireFormatInfo{Version: codec.MaxVersion, Options: codec.AppendMap(nil, nil, false)})))
-	s.ok(call(&codec.ConnectionInfo{ID: codec.ID{Type: codec.ConnectionID, Connection: "ID:1"}, ClientID: name}))
+	c, err := openwire.Connect(s.dial("openwire"), "", "", name)
+	s.ok(err)
 	id := codec.MessageID{Producer: codec.ID{Type: codec.ProducerID, Connection: "ID:1", Session: 1, Value: 1}}
 	return func() error {
 		id.Sequence++
-		return call(&codec.Message{Kind: codec.BytesMessage, Producer: id.Producer, ID: id, Persistent: true,
-			Destination: jms.Destination{Kind: jms.Queue, Name: name}, Content: []byte("x")})
+		m := &codec.Message{Kind: codec.BytesMessage, Producer: id.Producer, ID: id, Persistent: true,
+			Destination: jms.Destination{Kind: jms.Queue, Name: name}, Content: []byte("x")}
+		return c.Call(codec.Append(nil, codec.MaxVersion, m))
 	}
 }
 

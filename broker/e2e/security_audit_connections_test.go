@@ -18,9 +18,9 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/audit"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/openwire"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/pulsar"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
 	"github.com/flotilla-log/flotilla/client"
 )
 
@@ -37,14 +37,6 @@ func mqttConnectPacket(fields ...string) string {
 		body = append(body, field...)
 	}
 	return string(append([]byte{0x10, byte(len(body))}, body...))
-}
-
-func openWireGreeting(user, password string) string {
-	greeting := codec.Append(nil, codec.MaxVersion,
-		&codec.WireFormatInfo{Version: codec.MaxVersion, Options: codec.AppendMap(nil, nil, false)})
-	return string(codec.Append(greeting, codec.MaxVersion, &codec.ConnectionInfo{
-		ID: codec.ID{Type: codec.ConnectionID, Connection: "ID:1"}, ClientID: "till", User: user, Password: password,
-	}))
 }
 
 // The audit log says who was refused a connection, to what, and why. The user ada has no ACL.
@@ -106,7 +98,7 @@ func TestAuditExplainsRefusedConnections(t *testing.T) {
 		"AMQP", "User:broker-1", "NOT_FOUND", "vhost missing", "not found")
 	expect(send("stomp", stomp.Login("ada", adaPassword, "")),
 		"STOMP", "User:ada", "REFUSED", "vhost /", "no permission and no ACL")
-	expect(send("openwire", openWireGreeting("ada", adaPassword)),
+	expect(send("openwire", string(openwire.Login("ada", adaPassword))),
 		"OPENWIRE", "User:ada", "REFUSED", "vhost /", "no permission and no ACL")
 	expect(send("mqtt", mqttConnectPacket("kitchen", "ada", adaPassword)),
 		"MQTT", "User:ada", "REFUSED", "mqtt-session kitchen", "may not use any MQTT topic")

@@ -23,11 +23,11 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/openwire"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/pulsar"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar/wire"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
@@ -257,11 +257,9 @@ func connectingSTOMP(h *holder, listener string) func() error {
 }
 
 func connectingOpenWire(h *holder, listener string) func() error {
-	c := &openwireClient{t: h.trial, conn: h.dial(listener, h.certificate)}
-	c.write(&codec.WireFormatInfo{Version: codec.MaxVersion, Options: codec.AppendMap(nil, nil, false)})
-	c.call(&codec.ConnectionInfo{ID: codec.ID{Type: codec.ConnectionID, Connection: h.own}, ClientID: h.own,
-		User: h.login(), Password: h.secret()})
-	return h.reading(c.conn)
+	c, err := openwire.Connect(h.dial(listener, h.certificate), h.login(), h.secret(), h.own)
+	h.note(h.openwireRefusal(err))
+	return h.reading(c.Socket)
 }
 
 func connectingPulsar(h *holder, listener string) func() error {

@@ -1,9 +1,10 @@
 package access
 
 import (
+	"errors"
 	"fmt"
-	"net"
 
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/openwire"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 )
@@ -50,52 +51,38 @@ func (t *trial) jms() jms.Destination {
 
 type openwireClient struct {
 	t        *trial
-	conn     net.Conn
+	conn     *openwire.Conn
 	name     string
 	serial   int64
 	consumer codec.ID // the latest
-	contents string   // of all messages so far
 }
 
 func (t *trial) dialOpenWire() *openwireClient {
 	name := fmt.Sprintf("ID:%s-%d:1", t.own, t.moves)
-	c := &openwireClient{t: t, conn: t.dial("openwire", t.certificate), name: name}
-	c.write(&codec.WireFormatInfo{Version: codec.MaxVersion, Options: codec.AppendMap(nil, nil, false)})
-	c.call(&codec.ConnectionInfo{ID: codec.ID{Type: codec.ConnectionID, Connection: name}, ClientID: name,
-		User: t.plain.user, Password: t.plain.password})
-	return c
+	conn, err := openwire.Connect(t.dial("openwire", t.certificate), t.plain.user, t.plain.password, name)
+	t.note(t.openwireRefusal(err))
+	return &openwireClient{t: t, conn: conn, name: name}
+}
+
+func (t *trial) openwireRefusal(err error) error {
+	if r, refused := errors.AsType[*openwire.Refusal](err); refused && r.Command == openwire.ConsumerControl {
+		return errWithheld
+	}
+	return refusal[*openwire.Refusal](t, err)
 }
 
 func (c *openwireClient) write(command codec.Command) {
-	must(c.t.T, errorOf(c.conn.Write(codec.Append(nil, codec.MaxVersion, command))))
+	must(c.t.T, c.conn.Write(codec.Append(nil, codec.MaxVersion, command)))
 }
 
-// read handles the next command, and reports whether it is a response.
-func (c *openwireClient) read() (response bool) {
-	command, err := codec.Decode(c.t.readFrame(c.conn), codec.MaxVersion)
-	must(c.t.T, err)
-	switch command := command.(type) {
-	case *codec.Response:
-		return true
-	case *codec.ExceptionResponse:
-		c.t.note(fmt.Errorf("%v", command.Exception))
-	case *codec.ConnectionError:
-		c.t.note(fmt.Errorf("%v", command.Exception))
-	case *codec.ConsumerControl: // it closes the consumer
-		c.t.note(errWithheld)
-	case *codec.MessageDispatch:
-		c.contents += string(command.Message.Content)
-	}
-	return false
-}
-
+// call waits for no response after a failure, because the broker may have closed the connection.
 func (c *openwireClient) call(command codec.Command) {
-	c.serial++
-	*command.Head() = codec.Header{CommandID: int32(c.serial), ResponseRequired: true}
-	c.write(command)
-	for answered := false; !answered && c.t.failure == nil; {
-		answered = c.read()
+	command.Head().ResponseRequired = true
+	if c.t.failure != nil {
+		c.write(command)
+		return
 	}
+	c.t.note(c.t.openwireRefusal(c.conn.Call(codec.Append(nil, codec.MaxVersion, command))))
 }
 
 func (c *openwireClient) id(kind byte) codec.ID {
@@ -148,8 +135,9 @@ func (c *openwireClient) consume(from jms.Destination, info codec.ConsumerInfo) 
 	info.ID, info.Destination = c.consumer, from
 	c.call(&info)
 	return func() {
-		for c.t.failure == nil && !c.t.hasMessage(c.contents) {
-			c.read()
-		}
+		c.t.receiveEventually(func() (any, error) {
+			m, err := c.conn.Receive()
+			return m.Body, c.t.openwireRefusal(err)
+		})
 	}
 }

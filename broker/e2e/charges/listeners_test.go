@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/openwire"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/amqp10/codec"
 )
@@ -21,7 +22,9 @@ type peer struct {
 	conn net.Conn
 	in   *bufio.Reader
 
-	stomp *stomp.Conn // only after a login with that protocol
+	// Each of these is set by a login with its protocol.
+	stomp    *stomp.Conn
+	openWire *openwire.Conn
 }
 
 func (f *fixture) dial(listener string) *peer {

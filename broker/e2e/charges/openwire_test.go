@@ -1,11 +1,10 @@
 package charges
 
 import (
-	"encoding/binary"
-	"io"
 	"strings"
 	"testing"
 
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/openwire"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 )
@@ -13,29 +12,14 @@ import (
 // command sends a command of OpenWire, and waits for its response.
 func (p *peer) command(cmd codec.Command) {
 	p.Helper()
-	*cmd.Head() = codec.Header{CommandID: 1, ResponseRequired: true}
-	p.write(string(codec.Append(nil, codec.MaxVersion, cmd)))
-	for {
-		var size uint32
-		p.must(binary.Read(p.in, binary.BigEndian, &size))
-		frame := make([]byte, size)
-		p.must(errorOf(io.ReadFull(p.in, frame)))
-		reply, err := codec.Decode(frame, codec.MaxVersion)
-		p.must(err)
-		switch reply.(type) {
-		case *codec.Response:
-			return
-		case *codec.ExceptionResponse, *codec.ConnectionError:
-			p.Fatalf("%+v", reply)
-		}
-	}
+	p.must(p.openWire.Call(codec.Append(nil, codec.MaxVersion, cmd)))
 }
 
 func (f *fixture) dialOpenWire() *peer {
 	p := f.dial("openwire")
-	offer := &codec.WireFormatInfo{Version: codec.MaxVersion, Options: codec.AppendMap(nil, nil, false)}
-	p.write(string(codec.Append(nil, codec.MaxVersion, offer)))
-	p.command(&codec.ConnectionInfo{ID: codec.ID{Type: codec.ConnectionID, Connection: "ID:c-1"}})
+	c, err := openwire.Connect(p.conn, "", "", "")
+	p.must(err)
+	p.openWire = c
 	return p
 }
 

@@ -19,9 +19,9 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/openwire"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/pulsar"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
-	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
 	"github.com/flotilla-log/flotilla/client"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
@@ -91,12 +91,7 @@ func testDisconnectAMQP10(s suite) {
 
 func testDisconnectOpenWire(s suite) {
 	nc := dialListener(s.root(), "openwire")
-	for _, command := range []codec.Command{
-		&codec.WireFormatInfo{Version: codec.MaxVersion, Options: codec.AppendMap(nil, nil, false)},
-		&codec.ConnectionInfo{ID: codec.ID{Type: codec.ConnectionID, Connection: "ID:conns-1:1"}, ClientID: "conns-jms"},
-	} {
-		s.ok(nc.Write(codec.Append(nil, codec.MaxVersion, command)))
-	}
+	s.ok(openwire.Connect(nc, "", "", "conns-jms"))
 	disconnectClient(s, "openwire", "conns-jms")
 	readUntilClosed(s, nc)
 }

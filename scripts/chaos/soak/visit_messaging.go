@@ -10,7 +10,7 @@ import (
 	mqtt "github.com/eclipse/paho.mqtt.golang"
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/flotilla-log/flotilla/scripts/internal/openwire"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/openwire"
 )
 
 // viaAMQP binds a durable and an exclusive queue to an exchange that is deleted with its last binding.

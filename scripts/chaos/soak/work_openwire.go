@@ -8,7 +8,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/flotilla-log/flotilla/scripts/internal/openwire"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/openwire"
 )
 
 func init() { register("openwire", openWire) }

@@ -3,7 +3,7 @@ package matrix
 import (
 	"context"
 
-	"github.com/flotilla-log/flotilla/scripts/internal/openwire"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/openwire"
 )
 
 func openWireStates() []*state {

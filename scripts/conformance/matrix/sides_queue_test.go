@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sqs/types"
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/flotilla-log/flotilla/scripts/internal/openwire"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/openwire"
 )
 
 // lookUp asks for the queue's URL, as applications do.

@@ -7,8 +7,8 @@ import (
 	"net"
 	"strings"
 
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/openwire"
 	"github.com/flotilla-log/flotilla/scripts/conformance/differential/harness"
-	"github.com/flotilla-log/flotilla/scripts/internal/openwire"
 )
 
 // leftovers are the objects that outlast a scenario's connections.

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/openwire"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
 	"github.com/flotilla-log/flotilla/scripts/conformance/differential/harness"
-	"github.com/flotilla-log/flotilla/scripts/internal/openwire"
 )
 
 const (

@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"crypto/rand"
 	"crypto/tls"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"reflect"
@@ -18,11 +16,12 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/openwire"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/openwire/codec"
 	"github.com/flotilla-log/flotilla/broker/internal/mq/jms"
 )
 
-// peer is a client that behaves on the wire as activemq-client does.
+// peer behaves on the wire as activemq-client does. It decodes every command, because the tests check their fields.
 type peer struct {
 	*testing.T
 	cluster *brokertest.Cluster
@@ -77,12 +76,8 @@ func (p *peer) write(cmd codec.Command) {
 }
 
 func (p *peer) read() (codec.Command, error) {
-	var size uint32
-	if err := binary.Read(p.nc, binary.BigEndian, &size); err != nil {
-		return nil, err
-	}
-	frame := make([]byte, size)
-	if _, err := io.ReadFull(p.nc, frame); err != nil {
+	frame, err := openwire.ReadFrame(p.nc)
+	if err != nil {
 		return nil, err
 	}
 	return codec.Decode(frame, codec.MaxVersion)
