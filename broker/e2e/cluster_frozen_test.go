@@ -21,6 +21,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/awsjson"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/mqttclient"
 	"github.com/flotilla-log/flotilla/broker/coordinators"
 	"github.com/flotilla-log/flotilla/broker/internal/keys"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
@@ -246,13 +247,7 @@ func connectMQTT(ctx context.Context, addr string, id byte) error {
 		return err
 	}
 	defer conn.Close()
-	if _, err := conn.Write([]byte{0x10, 13, 0, 4, 'M', 'Q', 'T', 'T', 4, 0, 0, 0, 0, 1, id}); err != nil {
-		return err
-	}
-	var connack [4]byte
-	if _, err = io.ReadFull(conn, connack[:]); err == nil && connack[3] != 0 {
-		err = fmt.Errorf("return code %d", connack[3])
-	}
+	_, err = mqttclient.Connect(conn, mqttclient.Login{ClientID: string(rune(id))})
 	return err
 }
 

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/brokertest"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/awsjson"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/mqttclient"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/openwire"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/pulsar"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
@@ -205,26 +205,18 @@ func amqp10Sender(s *sendTrial, name string) func() error {
 }
 
 // senderSocket gives each write, and the answer to it, the time sendTimeout.
-type senderSocket struct {
-	net.Conn
-	in *bufio.Reader
-}
+type senderSocket struct{ net.Conn }
 
 func (s *sendTrial) dial(protocol string) senderSocket {
 	conn, err := net.Dial("tcp", s.c.Broker(1).Addr(protocol))
 	s.ok(err)
 	s.Cleanup(func() { _ = conn.Close() })
-	return senderSocket{conn, bufio.NewReader(conn)}
+	return senderSocket{conn}
 }
 
 func (c senderSocket) Write(b []byte) (int, error) {
 	_ = c.SetDeadline(time.Now().Add(sendTimeout))
 	return c.Conn.Write(b)
-}
-
-func (c senderSocket) write(b []byte) error {
-	_, err := c.Write(b)
-	return err
 }
 
 func openWireSender(s *sendTrial, name string) func() error {
@@ -261,31 +253,9 @@ func stompSender(s *sendTrial, name string) func() error {
 }
 
 func mqttSender(s *sendTrial, name string) func() error {
-	c := s.dial("mqtt")
-	ask := func(p packet.Packet) error {
-		err := c.write(p.Append(nil, packet.V5))
-		var head []byte
-		size := 0
-		for n := 2; size == 0 && err == nil; n++ {
-			head, err = c.in.Peek(n)
-			size, _ = packet.Size(head)
-		}
-		if err != nil {
-			return err
-		}
-		b := make([]byte, size)
-		_, err = io.ReadFull(c.in, b)
-		var answer packet.Packet
-		err = errors.Join(err, answer.Decode(b, packet.V5))
-		if answer.Reason.Failed() {
-			return fmt.Errorf("%s %#x: %s", answer.Type, answer.Reason, answer.Properties.Text(packet.ReasonString))
-		}
-		return err
-	}
-	s.ok(ask(packet.Packet{Type: packet.Connect, Login: &packet.Login{Version: packet.V5, ClientID: name}}))
-	return func() error {
-		return ask(packet.Packet{Type: packet.Publish, QoS: 1, ID: 1, Topic: name, Payload: []byte("x")})
-	}
+	c, err := mqttclient.Connect(s.dial("mqtt"), packet.Login{Version: packet.V5, ClientID: name})
+	s.ok(err)
+	return func() error { return c.Publish(name, "x", false) }
 }
 
 // pulsarSender reconnects its producer after a refusal, as clients do.

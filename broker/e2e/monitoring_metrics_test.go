@@ -16,6 +16,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/mqttclient"
 	pb "github.com/flotilla-log/flotilla/proto/flotilla/v1"
 )
 
@@ -239,19 +240,14 @@ func TestMetricsPortTaken(t *testing.T) {
 
 // startMQTTSession leaves a persistent session, without which the MQTT coordinator has no series.
 func startMQTTSession(c *brokertest.Cluster) {
-	const connect = "\x10\x0d\x00\x04MQTT\x04\x00\x00\x00\x00\x01a"
 	c.Eventually("an MQTT client is connected", func() error {
 		conn, err := net.Dial("tcp", c.Broker(1).Addr("mqtt"))
 		if err != nil {
 			return err
 		}
 		defer conn.Close()
-		_, _ = io.WriteString(conn, connect) // the read fails too
-		var ack [4]byte
-		if _, err := io.ReadFull(conn, ack[:]); err != nil || ack[3] != 0 {
-			return fmt.Errorf("CONNACK %x: %v", ack, err)
-		}
-		return nil
+		_, err = mqttclient.Connect(conn, mqttclient.Login{ClientID: "a"})
+		return err
 	})
 }
 

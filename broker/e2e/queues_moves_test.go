@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"strconv"
@@ -18,6 +17,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/mqttclient"
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/client"
@@ -57,18 +57,8 @@ func leaveWill(addr, body string) error {
 		return err
 	}
 	defer conn.Close()
-	connect := []byte{0x10, 0, 0, 4, 'M', 'Q', 'T', 'T', 4, 0x0E, 0, 0}
-	for _, field := range []string{"device" + body, "wills", body} {
-		connect = append(append(connect, 0, byte(len(field))), field...)
-	}
-	connect[1] = byte(len(connect) - 2)
-	if _, err := conn.Write(connect); err != nil {
-		return err
-	}
-	var connack [4]byte
-	if _, err = io.ReadFull(conn, connack[:]); err == nil && connack[3] != 0 {
-		err = fmt.Errorf("return code %d", connack[3])
-	}
+	will := &mqttclient.Packet{Topic: "wills", Payload: []byte(body), QoS: 1}
+	_, err = mqttclient.Connect(conn, mqttclient.Login{ClientID: "device" + body, CleanStart: true, Will: will})
 	return err
 }
 
@@ -128,18 +118,12 @@ func TestGracefulStopRepeatsNoBridgedMessage(t *testing.T) {
 	conn, err := net.Dial("tcp", c.Broker(id).Addr("mqtt"))
 	p.ok(err)
 	defer conn.Close()
-	ask := func(packet []byte) error {
-		_, err := conn.Write(packet)
-		if err == nil {
-			_, err = io.ReadFull(conn, make([]byte, 4))
-		}
-		return err
-	}
-	p.ok(ask([]byte{0x10, 13, 0, 4, 'M', 'Q', 'T', 'T', 4, 0, 0, 0, 0, 1, 'a'}))
+	device, err := mqttclient.Connect(conn, mqttclient.Login{ClientID: "a"})
+	p.ok(err)
 	acknowledged := make(chan int, 1)
 	go func() {
 		for n := 0; ; n++ {
-			if err := ask(fmt.Appendf([]byte{0x32, 13, 0, 1, 'q', 0, 1}, "%08d", n)); err != nil {
+			if err := device.Publish("q", fmt.Sprintf("%08d", n), false); err != nil {
 				acknowledged <- n
 				return
 			}

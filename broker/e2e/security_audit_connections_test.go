@@ -18,25 +18,19 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/audit"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/mqttclient"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/openwire"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/pulsar"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/client"
 )
 
-// mqttConnectPacket is a short CONNECT of MQTT 3.1.1. The fields are the client ID, and then a user and a password.
-func mqttConnectPacket(fields ...string) string {
-	const cleanSession, userAndPassword = 0x02, 0xc0
-	flags := byte(cleanSession)
-	if len(fields) > 1 {
-		flags |= userAndPassword
-	}
-	body := []byte{0, 4, 'M', 'Q', 'T', 'T', 4, flags, 0, 0}
-	for _, field := range fields {
-		body = append(body, 0, byte(len(field)))
-		body = append(body, field...)
-	}
-	return string(append([]byte{0x10, byte(len(body))}, body...))
+// mqttGreeting is a CONNECT of MQTT 3.1.1 for a clean session.
+func mqttGreeting(clientID, user, password string) string {
+	p := mqttclient.Hello(packet.Login{Version: packet.V311, CleanStart: true, ClientID: clientID, User: user,
+		Password: password})
+	return string(p.Append(nil, packet.V311))
 }
 
 // The audit log says who was refused a connection, to what, and why. The user ada has no ACL.
@@ -100,7 +94,7 @@ func TestAuditExplainsRefusedConnections(t *testing.T) {
 		"STOMP", "User:ada", "REFUSED", "vhost /", "no permission and no ACL")
 	expect(send("openwire", string(openwire.Login("ada", adaPassword))),
 		"OPENWIRE", "User:ada", "REFUSED", "vhost /", "no permission and no ACL")
-	expect(send("mqtt", mqttConnectPacket("kitchen", "ada", adaPassword)),
+	expect(send("mqtt", mqttGreeting("kitchen", "ada", adaPassword)),
 		"MQTT", "User:ada", "REFUSED", "mqtt-session kitchen", "may not use any MQTT topic")
 
 	openShopOverAMQP10 := func() {
@@ -131,7 +125,7 @@ func TestAuditExplainsRefusedConnections(t *testing.T) {
 	admin := newClient(t, s.Cluster, client.WithTLS(s.userTLS)).Admin()
 	for listener, try := range map[string]attempt{
 		"AMQP":   send("amqp", amqp10WithoutSASL),
-		"MQTT":   send("mqtt", mqttConnectPacket("hall")),
+		"MQTT":   send("mqtt", mqttGreeting("hall", "", "")),
 		"PULSAR": send("pulsar", pulsarConnect),
 		api.DefaultKafkaListener: func() {
 			if _, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), kafka.SeedBrokers()[0]); err == nil {

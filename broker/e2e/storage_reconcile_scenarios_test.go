@@ -3,11 +3,11 @@ package e2e
 import (
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/mqttclient"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/broker/internal/pulsar"
 	"github.com/flotilla-log/flotilla/broker/internal/streams"
@@ -195,18 +195,11 @@ func publishRetained(addr string, value byte) error {
 	if err := conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 		return err
 	}
-	for _, packet := range [][]byte{
-		{0x10, 13, 0, 4, 'M', 'Q', 'T', 'T', 4, 2, 0, 0, 0, 1, value},
-		{0x33, 6, 0, 1, 't', 0, 1, value},
-	} {
-		if _, err := conn.Write(packet); err != nil {
-			return err
-		}
-		if _, err := io.ReadFull(conn, make([]byte, 4)); err != nil {
-			return err
-		}
+	device, err := mqttclient.Connect(conn, mqttclient.Login{ClientID: string(rune(value)), CleanStart: true})
+	if err != nil {
+		return err
 	}
-	return nil
+	return device.Publish("t", string([]byte{value}), true)
 }
 
 // shards seals a partition as a split does that the metadata has lost.

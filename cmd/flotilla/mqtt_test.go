@@ -1,14 +1,13 @@
 package main
 
 import (
-	"fmt"
-	"io"
 	"net"
 	"strings"
 	"testing"
 
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/mqttclient"
 	"github.com/flotilla-log/flotilla/cmd/flotilla/internal/cli"
 )
 
@@ -20,10 +19,7 @@ func connectMQTT(t *testing.T, addr, clientID string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
-	_, err = fmt.Fprintf(conn, "\x10%c\x00\x04MQTT\x04\x00\x00\x00\x00%c%s", 12+len(clientID), len(clientID), clientID)
-	if err == nil {
-		_, err = io.ReadFull(conn, make([]byte, 4))
-	}
+	_, err = mqttclient.Connect(conn, mqttclient.Login{ClientID: clientID})
 	if err != nil {
 		t.Fatal(err)
 	}

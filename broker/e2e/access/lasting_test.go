@@ -247,7 +247,7 @@ func connectingAMQP10(h *holder, listener string) func() error {
 
 func connectingMQTT(h *holder, _ string) func() error {
 	d := h.device(packet.Login{HasUser: true, User: h.login(), HasPassword: h.secret() != "", Password: h.secret()})
-	return h.reading(d.in)
+	return h.reading(d.conn.In)
 }
 
 func connectingSTOMP(h *holder, listener string) func() error {

@@ -1,15 +1,13 @@
 package access
 
 import (
-	"bufio"
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/mqttclient"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 )
@@ -96,13 +94,11 @@ const hour = 3600 // seconds
 // device is a client of MQTT 5.
 type device struct {
 	t    *trial
-	conn net.Conn
-	in   *bufio.Reader
+	conn *mqttclient.Conn
 }
 
 func (t *trial) dialMQTT(config *tls.Config, login packet.Login) *device {
-	conn := t.dial("mqtt", config)
-	d := &device{t, conn, bufio.NewReader(conn)}
+	d := &device{t, mqttclient.New(t.dial("mqtt", config), packet.V5)}
 	login.Version = packet.V5
 	if t.sendsPassword(config) {
 		login.HasUser, login.User, login.HasPassword, login.Password = true, t.plain.user, true, t.plain.password
@@ -146,22 +142,12 @@ func (t *trial) useMQTT(operation api.Operation) {
 	}
 }
 
-func (d *device) send(p packet.Packet) {
-	must(d.t.T, errorOf(d.conn.Write(p.Append(nil, packet.V5))))
-}
+func (d *device) send(p packet.Packet) { must(d.t.T, d.conn.Send(p)) }
 
 // read returns the next packet, and its reason code as an error.
 func (d *device) read() (p packet.Packet, err error) {
-	size := 0
-	for n := 2; size == 0; n++ {
-		head, err := d.in.Peek(n)
-		must(d.t.T, err)
-		size, err = packet.Size(head)
-		must(d.t.T, err)
-	}
-	b := make([]byte, size)
-	must(d.t.T, errorOf(io.ReadFull(d.in, b)))
-	must(d.t.T, p.Decode(b, packet.V5))
+	p, err = d.conn.Next()
+	must(d.t.T, err)
 	switch {
 	case p.Reason == packet.NotAuthorized || slices.Contains(p.Reasons, packet.NotAuthorized):
 		err = errWithheld

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"bytes"
 	"crypto/tls"
 	"fmt"
 	"io"
@@ -14,7 +13,9 @@ import (
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/mqttclient"
 	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/stomp"
+	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/broker/internal/mqtt"
 	"github.com/flotilla-log/flotilla/client"
 )
@@ -103,15 +104,11 @@ func testAMQPConnection(s suite) {
 
 func testMQTTConnection(s suite) {
 	s.c.CreateTopic("conns-readings", 1, 1)
-	text := func(t string) []byte { return append([]byte{0, byte(len(t))}, t...) }
-	packet := func(first byte, parts ...[]byte) []byte {
-		body := slices.Concat(parts...)
-		return append([]byte{first, byte(len(body))}, body...)
-	}
-	const connect, publish, disconnect, administrativeAction = 0x10, 0x30, 0xE0, 0x98
-	nc := dialListener(s.root(), "mqtt")
-	s.ok(nc.Write(packet(connect, text("MQTT"), []byte{5, 2, 0, 0, 0}, text("conns-sensor")))) // version 5, clean start
-	s.ok(nc.Write(packet(publish, text(mqtt.NamedPrefix+"conns-readings"), []byte{0}, []byte("21.5"))))
+	sensor, err := mqttclient.Connect(dialListener(s.root(), "mqtt"),
+		packet.Login{Version: packet.V5, CleanStart: true, ClientID: "conns-sensor"})
+	s.must(err)
+	s.must(sensor.Send(packet.Packet{Type: packet.Publish, Topic: mqtt.NamedPrefix + "conns-readings",
+		Payload: []byte("21.5")}))
 	s.root().shows("/topic?name=conns-readings", "conns-sensor", "<td>mqtt</td><td>broker-1</td>")
 
 	reader := s.user("conns-reader", allow(api.OpRead, api.ResourceTopic, "conns-*")).client().Admin()
@@ -129,11 +126,11 @@ func testMQTTConnection(s suite) {
 
 	c := openConnection(s, client.ClientConnectionFilter{Protocol: "mqtt", Find: "conns-sensor"})
 	s.ok(s.admin.CloseClientConnection(s.Context(), c.ID, ""))
-	got, _ := io.ReadAll(nc) // the error is that of the close
-	at := bytes.LastIndexByte(got, disconnect)
-	if at < 0 || len(got) < at+3 || got[at+2] != administrativeAction {
-		s.Errorf("the client got %q", got)
+	got, err := sensor.Next()
+	if err != nil || got.Type != packet.Disconnect || got.Reason != packet.AdministrativeAction {
+		s.Errorf("the client got %+v, %v", got, err)
 	}
+	readUntilClosed(s, sensor.Socket)
 }
 
 func testSTOMPConnection(s suite) {

@@ -1,9 +1,7 @@
 package migrate_test
 
 import (
-	"bufio"
 	"crypto/tls"
-	"io"
 	"math"
 	"net"
 	"testing"
@@ -12,6 +10,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/mqttclient"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 	"github.com/flotilla-log/flotilla/client"
 	"github.com/flotilla-log/flotilla/proto/feature"
@@ -20,9 +19,7 @@ import (
 // mqttDevice is an MQTT client.
 type mqttDevice struct {
 	*session
-	conn    net.Conn
-	in      *bufio.Reader
-	version packet.Version
+	conn *mqttclient.Conn
 }
 
 // mqttDevice connects with MQTT 3.1.1 and a persistent session.
@@ -39,31 +36,21 @@ func (s *session) mqttLogin(login packet.Login, present bool, properties ...pack
 	}
 	s.Cleanup(func() { _ = conn.Close() })
 	ok(s, conn.SetDeadline(time.Now().Add(brokertest.Patience)))
-	d := mqttDevice{s, conn, bufio.NewReader(conn), login.Version}
+	d := mqttDevice{s, mqttclient.New(conn, login.Version)}
 	ack := d.ask(packet.Packet{Type: packet.Connect, Login: &login, Properties: properties})
 	equal(s, "session present", ack.SessionPresent, present)
 	return d
 }
 
 func (d mqttDevice) ask(p packet.Packet) packet.Packet {
-	try(d.conn.Write(p.Append(nil, d.version))).must(d.session)
+	ok(d.session, d.conn.Send(p))
 	return d.next()
 }
 
-func (d mqttDevice) next() (p packet.Packet) {
-	size := 0
-	for n := 2; size == 0; n++ {
-		size = try(packet.Size(try(d.in.Peek(n)).must(d.session))).must(d.session)
-	}
-	b := make([]byte, size)
-	try(io.ReadFull(d.in, b)).must(d.session)
-	ok(d.session, p.Decode(b, d.version))
-	return p
-}
+func (d mqttDevice) next() packet.Packet { return try(d.conn.Next()).must(d.session) }
 
 func (d mqttDevice) subscribe(filter string, qos byte) mqttDevice {
-	ack := d.ask(packet.Packet{Type: packet.Subscribe, ID: 1, Filters: []packet.Filter{{Text: filter, QoS: qos}}})
-	equal(d.session, "SUBACK", ack.Reasons, []packet.Reason{packet.Reason(qos)})
+	ok(d.session, d.conn.Subscribe(filter, qos))
 	return d
 }
 

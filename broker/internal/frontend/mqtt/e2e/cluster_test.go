@@ -157,7 +157,7 @@ func badInput(s suite) {
 		"\xf0\x00":                             packet.ProtocolError,
 	} {
 		d := s.clean(1).send(message("bad", "stored")).raw(wire)
-		if next, _ := d.in.Peek(1); string(next) == "\x40" { // the broker waits only briefly for it
+		if next, _ := d.conn.In.Peek(1); string(next) == "\x40" { // the broker waits only briefly for it
 			d.want(packet.PubAck, 0)
 		}
 		d.want(packet.Disconnect, reason)

@@ -67,7 +67,7 @@ func allocationsPerMessage(s suite) {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		pub.raw(string(wire))
-		_, err := io.CopyN(io.Discard, pub.in, messages*pubAckBytes)
+		_, err := io.CopyN(io.Discard, pub.conn.In, messages*pubAckBytes)
 		must(s.T, err)
 		runtime.ReadMemStats(&after)
 		return float64(int(after.Mallocs-before.Mallocs)-perBatch*s.countBatches(next, messages)) / messages

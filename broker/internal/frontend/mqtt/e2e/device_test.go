@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"bufio"
 	"io"
 	"net"
 	"slices"
@@ -9,6 +8,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/brokertest"
+	"github.com/flotilla-log/flotilla/broker/brokertest/testclient/mqttclient"
 	"github.com/flotilla-log/flotilla/broker/internal/frontend/mqtt/packet"
 )
 
@@ -26,21 +26,19 @@ func number(id packet.PropertyID, n uint32) packet.Property {
 // device is a client that sends and expects single packets.
 type device struct {
 	*testing.T
-	conn    net.Conn
-	in      *bufio.Reader
-	version packet.Version
-	ack     packet.Packet // CONNACK
+	conn *mqttclient.Conn
+	ack  packet.Packet // CONNACK
 }
 
 func newDevice(t *testing.T, conn net.Conn, v packet.Version) *device {
 	t.Cleanup(func() { _ = conn.Close() })
 	must(t, conn.SetDeadline(time.Now().Add(brokertest.Patience)))
-	return &device{T: t, conn: conn, in: bufio.NewReader(conn), version: v}
+	return &device{T: t, conn: mqttclient.New(conn, v)}
 }
 
 func (d *device) hello(l packet.Login, properties ...packet.Property) *device {
-	l.Version, l.HasUser, l.HasPassword = d.version, l.User != "", l.Password != ""
-	return d.send(packet.Packet{Type: packet.Connect, Login: &l, Properties: properties})
+	l.Version = d.conn.Version
+	return d.send(mqttclient.Hello(l, properties...))
 }
 
 func (d *device) connect(l packet.Login, properties ...packet.Property) *device {
@@ -51,33 +49,21 @@ func (d *device) connect(l packet.Login, properties ...packet.Property) *device 
 
 func (d *device) send(packets ...packet.Packet) *device {
 	d.Helper()
-	var b []byte
-	for _, p := range packets {
-		b = p.Append(b, d.version)
-	}
-	return d.raw(string(b))
+	must(d.T, d.conn.Send(packets...))
+	return d
 }
 
 func (d *device) raw(wire string) *device {
 	d.Helper()
-	_, err := d.conn.Write([]byte(wire))
+	_, err := d.conn.Socket.Write([]byte(wire))
 	must(d.T, err)
 	return d
 }
 
-func (d *device) next() (p packet.Packet) {
+func (d *device) next() packet.Packet {
 	d.Helper()
-	size := 0
-	for n := 2; size == 0; n++ {
-		head, err := d.in.Peek(n)
-		must(d.T, err)
-		size, err = packet.Size(head)
-		must(d.T, err)
-	}
-	b := make([]byte, size)
-	_, err := io.ReadFull(d.in, b)
+	p, err := d.conn.Next()
 	must(d.T, err)
-	must(d.T, p.Decode(b, d.version))
 	return p
 }
 
@@ -92,7 +78,7 @@ func (d *device) want(t packet.Type, reason packet.Reason) packet.Packet {
 
 func (d *device) wantClosed() {
 	d.Helper()
-	if rest, err := io.ReadAll(d.in); err != nil || len(rest) > 0 {
+	if rest, err := io.ReadAll(d.conn.In); err != nil || len(rest) > 0 {
 		d.Fatalf("got %q and %v, want the end of the connection", rest, err)
 	}
 }

@@ -60,7 +60,7 @@ func TestExhaustedDisk(t *testing.T) {
 		cfg.Seams.PartitionFS, cfg.DiskReserve = disk, reserve
 	}})}
 	soon := func(d *device) *device {
-		must(t, d.conn.SetDeadline(time.Now().Add(patience)))
+		must(t, d.conn.Socket.SetDeadline(time.Now().Add(patience)))
 		return d
 	}
 	wantRefusals := func() {

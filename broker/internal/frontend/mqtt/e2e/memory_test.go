@@ -75,7 +75,7 @@ func TestAnOverloadedBrokerOnlyClosesTheConnection(t *testing.T) {
 	}})}
 	d := s.clean(1).send(packet.Packet{Type: packet.Publish, Topic: "t", Payload: make([]byte, 1_000_000)})
 	live.Store(500 << 20)
-	if rest, err := io.ReadAll(d.in); len(rest) > 0 || errors.Is(err, os.ErrDeadlineExceeded) {
+	if rest, err := io.ReadAll(d.conn.In); len(rest) > 0 || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("got %q and %v, want the end of the connection", rest, err)
 	}
 }
