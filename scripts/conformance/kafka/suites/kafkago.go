@@ -24,14 +24,16 @@ func kafkaGoParts() []part {
 }
 
 const (
-	recreated  = "it looks for a topic that it has deleted, which creates it; here such a topic has its partitions at once"
-	noSecurity = "nobody logs in to this cluster"
+	recreated   = "it looks for a topic that it has deleted, which creates it; here such a topic has its partitions at once"
+	noSecurity  = "nobody logs in to this cluster"
+	tinySegment = "it sets segment.bytes=200, which Kafka 4 refuses too"
 )
 
 var kafkaGoExpected = expected{
 	"TestConn":                    recreated,
 	"TestConn/test_delete_topics": recreated,
 	"TestConn/test_delete_topics_with_an_invalid_topic":           recreated,
+	"TestReaderReadCompactedMessage":                              tinySegment,
 	"TestUnsupportedSASLMechanism":                                noSecurity,
 	"TestWriter":                                                  noSecurity,
 	"TestWriter/writing_a_message_with_SASL_Plain_authentication": noSecurity,
