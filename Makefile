@@ -40,7 +40,7 @@ PKGS      ?= ./...
 SERVERS   ?= rabbitmq activemq mosquitto pulsar kafka
 SEEDS     ?= 50
 SERVERS_DIR ?= $(CURDIR)/bin/servers
-# For bench, for instance ARGS='-flags "--record-bytes 100"'; for bench-peers ARGS=-quick (see docs/reference/performance.md).
+# For bench-aged, for instance ARGS='-rows cli -sizes 1'; for bench-peers ARGS=-quick (see docs/reference/performance.md).
 ARGS      ?=
 
 # The compiler, the linker and vet collect garbage only when they near a memory limit. Tests do not inherit this.
