@@ -92,7 +92,7 @@ func TestAuditExplainsRefusedConnections(t *testing.T) {
 		"AMQP", "User:broker-1", "NOT_FOUND", "vhost missing", "not found")
 	expect(send("stomp", stomp.Login("ada", adaPassword, "")),
 		"STOMP", "User:ada", "REFUSED", "vhost /", "no permission and no ACL")
-	expect(send("openwire", string(openwire.Login("ada", adaPassword))),
+	expect(send("openwire", string(openwire.Login("ada", adaPassword, "till"))),
 		"OPENWIRE", "User:ada", "REFUSED", "vhost /", "no permission and no ACL")
 	expect(send("mqtt", mqttGreeting("kitchen", "ada", adaPassword)),
 		"MQTT", "User:ada", "REFUSED", "mqtt-session kitchen", "may not use any MQTT topic")

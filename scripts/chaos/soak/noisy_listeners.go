@@ -70,7 +70,7 @@ func (n *noisyTenant) listeners() []noisyListener {
 		web("sqs", "/", 4<<20),
 		raw("mqtt", "\x10\x0c\x00\x04MQTT\x04\x02\x00\x00\x00\x00", "\x30\x80\x80\x3c"), // CONNECT; PUBLISH of 960 KiB
 		web("registry", "/subjects/noise/versions", 1<<20),
-		raw("openwire", string(openwire.Login(noisyUser, n.password)), bigEndian(4<<20)+"\x18"),
+		raw("openwire", string(openwire.Login(noisyUser, n.password, "")), bigEndian(4<<20)+"\x18"),
 		web("kinesis", "/", 4<<20),
 		web("pubsub", "/v1/projects/soak/topics/"+noisyTopic+":publish", 4<<20),
 		web("pulsar-http", "/admin/v2/persistent/public/default/"+noisyTopic+"/deduplicationEnabled", 1<<20),

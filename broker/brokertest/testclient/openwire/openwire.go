@@ -14,6 +14,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strings"
 )
 
 // handshake offers version 12 and no options.
@@ -42,17 +43,22 @@ var refusals = map[byte]string{
 
 func (r *Refusal) Error() string { return fmt.Sprintf("refused with %s: %q", r.Command, r.Frame) }
 
-// Connect logs in. The client ID may be empty. The caller closes the socket, also after an error.
+// Connect logs in. The client ID may be empty. If it begins with "ID:", it also names the connection, so that the
+// broker takes it for one that activemq-client has generated. The caller closes the socket, also after an error.
 func Connect(socket net.Conn, user, password, clientID string) (*Conn, error) {
-	c := &Conn{Socket: socket, id: object(connectionID, text(rand.Text()))}
+	name := rand.Text()
+	if strings.HasPrefix(clientID, "ID:") {
+		name = clientID
+	}
+	c := &Conn{Socket: socket, id: object(connectionID, text(name))}
 	if err := c.Write(login(c.id, user, password, clientID)); err != nil {
 		return c, err
 	}
 	return c, c.await(response)
 }
 
-// Login returns the first bytes of a connection without a client ID, for a caller that reads no response.
-func Login(user, password string) []byte { return login(zeros(1), user, password, "") }
+// Login returns the first bytes of a connection, for a caller that reads no response.
+func Login(user, password, clientID string) []byte { return login(zeros(1), user, password, clientID) }
 
 // login returns the handshake, and the command that logs in.
 func login(connection []byte, user, password, clientID string) []byte {
