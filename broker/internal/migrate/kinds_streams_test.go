@@ -1,7 +1,9 @@
 package migrate_test
 
 import (
+	"encoding/json"
 	"errors"
+	"io"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,7 +26,12 @@ type streamResponse struct {
 
 func (s *session) stream(action string, in object) (out streamResponse) {
 	s.Helper()
-	ok(s, awsjson.Kinesis.At("http://"+s.at.later("kinesis")).Call(s.ctx, action, in, &out))
+	response := try(awsjson.Kinesis.At("http://"+s.at.later("kinesis")).Open(s.ctx, action, in)).must(s)
+	defer response.Close()
+	body := try(io.ReadAll(response)).must(s)
+	if len(body) > 0 {
+		ok(s, json.Unmarshal(body, &out))
+	}
 	return out
 }
 

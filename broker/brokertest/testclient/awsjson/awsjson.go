@@ -98,7 +98,7 @@ func (c Client) Open(ctx context.Context, action string, in any) (io.ReadCloser,
 	return nil, &Error{action, resp.StatusCode, text}
 }
 
-// Call is like Open, and decodes the response into out unless that is nil. Only Kinesis may answer without a body.
+// Call is like Open, and decodes the response into out unless that is nil.
 func (c Client) Call(ctx context.Context, action string, in, out any) error {
 	body, err := c.Open(ctx, action, in)
 	if err != nil {
@@ -108,9 +108,6 @@ func (c Client) Call(ctx context.Context, action string, in, out any) error {
 	text, err := io.ReadAll(body)
 	if err != nil || out == nil {
 		return err
-	}
-	if len(text) == 0 && c.Service == Kinesis {
-		return nil
 	}
 	return json.Unmarshal(text, out)
 }
