@@ -449,14 +449,20 @@ $(NIGHTLY:%=nightly-%): nightly-%:
 
 AGED = $(GO) build -o bin/aged ./scripts/bench/aged && ./bin/aged -flotilla bin/flotilla
 
-bench-aged: build ## Measure a broker with 4 TB, 20,000 groups and long histories, or a single feature; ARGS=-h for more
+# The default rows, and those with these words in their names, use third-party clients.
+AGED_NEEDS_CLIENTS = $(if $(findstring -rows,$(ARGS)),$(strip $(foreach word,-openwire -amqp shards,$(findstring $(word),$(ARGS)))),all)
+
+bench-aged: build $(if $(AGED_NEEDS_CLIENTS),aged-clients) ## Measure a broker with 4 TB, 20,000 groups and long histories, or a single feature; ARGS=-h for more
+	@$(AGED) $(ARGS)
+
+.PHONY: aged-clients
+aged-clients:
 	@test -d bin/jms-jars || ! command -v mvn >/dev/null || mvn -q -B -f scripts/conformance/jms/pom.xml \
 		dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/bin/jms-jars'
 	@test -d bin/kinesis-kcl || ! command -v mvn >/dev/null || mvn -q -B -f scripts/conformance/kinesis/kcl.xml \
 		dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/bin/kinesis-kcl'
 	@test -d bin/kinesis-moto || ! test -d bin/kinesis-kcl || python3 -m pip install --quiet --disable-pip-version-check \
 		--target bin/kinesis-moto --requirement scripts/conformance/kinesis/dynamodb.txt
-	@$(AGED) $(ARGS)
 
 # These released targets are aliases for optional rows of bench-aged. In ARGS, -trickle selects the row flush.
 AGED_ALIASES := bench bench-console bench-counts bench-declare bench-tables bench-tiering recovery schedule
