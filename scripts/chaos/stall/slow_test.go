@@ -92,6 +92,8 @@ func TestBusyWorkers(t *testing.T) {
 
 func testBusyWorkers(t *testing.T, p path) {
 	const clients, taskTime = 150, 12 * time.Second
+	// The second messages of about 40 workers fill the pool. Other workers may get nothing until those are evicted.
+	const servedMin = 30
 	c := startCluster(t, 1, nil)
 	if p.competing {
 		p.largeCount = 3 * defaultClients
@@ -101,7 +103,7 @@ func testBusyWorkers(t *testing.T, p path) {
 	must(t, workers.prepare(t.Context()))
 	must(t, workers.stall(t.Context(), 1))
 	must(t, eventually(t.Context(), func() error {
-		if n := workers.count(func(p *stallPoint) bool { return p.readable.Load() <= 0 }); n < clients/3 {
+		if n := workers.count(func(p *stallPoint) bool { return p.readable.Load() <= 0 }); n < servedMin {
 			return workers.unproven("only %d workers have got a message", n)
 		}
 		return nil
