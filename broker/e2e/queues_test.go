@@ -81,6 +81,11 @@ func TestLocksOutliveLeaders(t *testing.T) {
 	}{{"a planned change", c.Stop}, {"a crash", c.Crash}} {
 		change.do(leader)
 		next := c.Leader("jobs", 0)
+		// The queue starts a moment after its leader. A count waits for that, unlike a receive without a wait.
+		counts, err := c.Broker(others(c, next)[0]).CountMessages(ctx, api.QueueRef{Queue: "jobs"})
+		if err != nil || counts.Locked != int64(len(held)) {
+			t.Fatalf("after %s, %d messages should be locked: %+v, %v", change.name, len(held), counts, err)
+		}
 		if got := receive(t, c, others(c, next)[0], 30, 0, 0); len(got) > 0 {
 			t.Fatalf("after %s, %d messages were given out again", change.name, len(got))
 		}
