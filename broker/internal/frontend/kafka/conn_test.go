@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/buggify"
 )
 
 // taken returns how much of the memory for requests is in use, in bytes, to within a quarter of a MiB.
@@ -132,6 +133,7 @@ func largeLog(t *testing.T, f *fakeBroker) *kmsg.FetchRequest {
 // Clients that do not take their answers hold up nobody else. Their requests take no memory any more. A consumer that
 // finds little memory gets a smaller response at once, and a whole one when there is room.
 func TestSlowReadersHoldUpNobody(t *testing.T) {
+	t.Cleanup(buggify.Suspend()) // the unread responses must keep their memory
 	f := newFake()
 	req := largeLog(t, f)
 	s, addr := serve(t, f, Options{MaxResponseBytes: 70 << 20})
