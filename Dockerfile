@@ -3,7 +3,7 @@
 #   docker build -t flotilla .
 #   docker run --rm -p 127.0.0.1:7070-7148:7070-7148 flotilla      # a development cluster; see docs/start/install.md
 
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 # The modules change less often than the code, so they get a layer of their own.
 COPY go.mod go.sum ./

@@ -5,12 +5,12 @@ GO        ?= go
 VERSION   ?=
 COMMIT    ?= $(shell git rev-parse --short HEAD 2>/dev/null)
 LDFLAGS   := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
-BUF       := github.com/bufbuild/buf/cmd/buf@v1.75.0
+BUF       := github.com/bufbuild/buf/cmd/buf@v1.76.0
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.11.0
 VULNDB    := golang.org/x/vulndb@v0.0.0-20261105234957-e22db6528018
 # The Go release that builds releases. The go command downloads it; "local" selects the installed one.
-RELEASE_TOOLCHAIN ?= go1.26.12
+RELEASE_TOOLCHAIN ?= go1.27.5
 TEST_TIMEOUT ?= 30m
 # How long a quick test may run without starting or ending a subtest. With the time for its stacks, that is three minutes.
 HANG_TIMEOUT ?= 160s

@@ -47,7 +47,7 @@ func checkout(t *testing.T) string {
 	shell(t, dir, `mkdir -p cmd/flotilla
 		echo '`+program+`' >cmd/flotilla/main.go
 		echo 1.2.0-dev >cmd/flotilla/VERSION
-		printf 'module example.com/m\ngo 1.26\n' >go.mod
+		printf 'module example.com/m\ngo 1.27\n' >go.mod
 		echo text | tee LICENSE README.md CHANGELOG.md
 		git init && git add . && git -c user.name=t -c user.email=t@example.com commit -m first`)
 	return dir

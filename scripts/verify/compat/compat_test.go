@@ -31,7 +31,7 @@ func TestCheckCanFail(t *testing.T) {
 		}
 		return name
 	}
-	write("go.mod", "module example.test/m\n\ngo 1.26\n")
+	write("go.mod", "module example.test/m\n\ngo 1.27\n")
 	write("log/log.go", released)
 	write("internal/x/x.go", "package x\nfunc Private() {}")
 	gone := write("gone/gone.go", "package gone\nconst A = 1")
