@@ -1,7 +1,9 @@
 package server
 
 import (
+	"errors"
 	"io"
+	"net"
 	"net/http"
 	"time"
 )
@@ -28,9 +30,15 @@ func (s *Server) DiscardingBodies(next http.Handler, bytes int64) http.Handler {
 			}
 			_ = control.Flush() // on a broken connection the read fails too
 		}
+		conn, _ := ConnOf(r).(net.Conn)
 		for began := time.Now(); left >= 0 && s.Stopping.Err() == nil; left -= discardBytesMin {
 			_ = control.SetReadDeadline(lingerServing.deadline(began))
-			if _, err := io.CopyN(io.Discard, body, discardBytesMin); err != nil {
+			_, err := io.CopyN(io.Discard, body, discardBytesMin)
+			if errors.Is(err, http.ErrBodyReadAfterClose) && conn != nil && r.Header.Get("Expect") != "" {
+				// Package http gives up the body and the connection if a response precedes 100 Continue.
+				_, err = io.CopyN(io.Discard, conn, discardBytesMin)
+			}
+			if err != nil {
 				return
 			}
 		}
