@@ -98,7 +98,10 @@ func decodeObject(text []byte, into any) error {
 	decoder.DisallowUnknownFields()
 	err := decoder.Decode(into)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return fmt.Errorf("%s cannot be a JSON %.40s", strings.TrimPrefix(wrong.Field, "Line."), wrong.Value)
+		if wrong.Err != nil {
+			return fmt.Errorf("%.80s: %.200s", wrong.Field, wrong.Err)
+		}
+		return fmt.Errorf("%.80s cannot be a JSON %.40s", wrong.Field, wrong.Value)
 	}
 	if err != nil {
 		return fmt.Errorf("%.200s", strings.TrimPrefix(err.Error(), "json: "))

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"slices"
@@ -18,15 +20,20 @@ type data struct {
 	bytes   []byte
 }
 
-func (d *data) UnmarshalJSON(raw []byte) (err error) {
+// UnmarshalJSONFrom reads from the decoder of the whole object, so that an error names its field.
+func (d *data) UnmarshalJSONFrom(decoder *jsontext.Decoder) error {
 	*d = data{present: true}
-	switch raw[0] {
-	case '{', '[':
-		d.bytes = bytes.Clone(raw)
-	case '"':
+	kind := decoder.PeekKind()
+	if kind != '{' && kind != '[' && kind != '"' {
+		return jsonv2.UnmarshalDecode(decoder, new(string)) // accepts only null
+	}
+	raw, err := decoder.ReadValue()
+	switch {
+	case err != nil:
+	case kind == '"':
 		d.bytes, err = unescape(raw[1 : len(raw)-1])
 	default:
-		err = json.Unmarshal(raw, new(string)) // accepts only null
+		d.bytes = bytes.Clone(raw)
 	}
 	return err
 }
@@ -114,6 +121,6 @@ func parseKcatHeader(elements []json.RawMessage) (record.HeaderField, error) {
 		return record.HeaderField{}, errors.New("expected a name, followed by its value")
 	}
 	var name, value data
-	err := cmp.Or(name.UnmarshalJSON(elements[0]), value.UnmarshalJSON(elements[1]))
+	err := cmp.Or(json.Unmarshal(elements[0], &name), json.Unmarshal(elements[1], &value))
 	return record.HeaderField{Key: string(name.bytes), Value: value.bytes}, err
 }

@@ -66,8 +66,8 @@ func TestOtherFormats(t *testing.T) {
 
 func TestEditedLines(t *testing.T) {
 	for line, want := range map[string]int64{
-		`{"value":"v"}`:                 7,
-		`{"value":"v","timestampMs":0}`: 0,
+		`{"value":"v"}`:                                         7,
+		`{"value":"v","timestampMs":0}`:                         0,
 		`{"value":"v","timestamp":"1970-01-01T01:00:02+01:00"}`: 2000,
 		`{"value":"v","timestamp":"2026-12-30 01:50:00Z"}`:      1798595400000,
 		`{"value":"v","timestamp":1769871845}`:                  1769871845000,
@@ -85,7 +85,7 @@ func TestEditedLines(t *testing.T) {
 		`{"value":true}`:                 "value cannot be a JSON bool",
 		`{"value":"v","key":1}`:          ": key cannot be a JSON number",
 		`{"value":"v","valueBase64":""}`: "cannot be combined",
-		`{"valueBase64":"!"}`:            "base64",
+		`{"valueBase64":"!"}`:            "valueBase64: illegal base64",
 		`{"value":"v"}{"value":"w"}`:     "text follows",
 		`{"value":"v"`:                   "unexpected EOF",
 		"{\"value\":\"\xff\"}":           "not UTF-8",

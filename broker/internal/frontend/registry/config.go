@@ -3,6 +3,8 @@ package registry
 import (
 	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"strings"
 
 	"github.com/flotilla-log/flotilla/broker/internal/schemas"
@@ -57,10 +59,10 @@ type setting[T any] struct {
 	null  bool
 }
 
-// UnmarshalJSON implements json.Unmarshaler.
-func (s *setting[T]) UnmarshalJSON(text []byte) error {
-	s.null = string(text) == "null"
-	return json.Unmarshal(text, &s.value)
+// UnmarshalJSONFrom reads from the decoder of the whole request, so that an error names its field.
+func (s *setting[T]) UnmarshalJSONFrom(decoder *jsontext.Decoder) error {
+	s.null = decoder.PeekKind() == 'n'
+	return jsonv2.UnmarshalDecode(decoder, &s.value)
 }
 
 func (s setting[T]) orZero() T { return *cmp.Or(s.value, new(T)) }

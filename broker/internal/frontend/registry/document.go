@@ -3,6 +3,8 @@ package registry
 import (
 	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"slices"
 	"strings"
 
@@ -35,10 +37,10 @@ type reference struct {
 
 type references []reference
 
-// UnmarshalJSON keeps only enough references to exceed the registry's limit, which bounds the memory of a request.
-func (rs *references) UnmarshalJSON(text []byte) error {
+// UnmarshalJSONFrom keeps only enough references to exceed the registry's limit, which bounds the memory of a request.
+func (rs *references) UnmarshalJSONFrom(decoder *jsontext.Decoder) error {
 	var first [schemas.MaxReferences + 1]*reference
-	err := json.Unmarshal(text, &first)
+	err := jsonv2.UnmarshalDecode(decoder, &first)
 	*rs = nil
 	for _, r := range first {
 		if r != nil {

@@ -120,6 +120,9 @@ func (d *jsonDocument) syntaxError(err error) error {
 	if d.lines.atOpenEnd() && strings.Contains(err.Error(), `'\n'`) {
 		err = errCutOff
 	}
+	if next, _ := d.peek(","); d.inArray && next == ']' { // package json reports the comma, which is on an earlier line
+		err = errors.New("invalid character ']' after a comma")
+	}
 	return fmt.Errorf("%w: %w", errNotJSON, err)
 }
 
