@@ -41,10 +41,20 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
           cache-dependency-path: "**/go.sum"
-      # The image has Java 17, Maven, Python and Node.js, which the Kafka applications need.
+      # The Kafka applications need these three, and the Maven of the image.
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: "25"
+      - uses: actions/setup-node@v7
+        with:
+          node-version: "26"
+      - uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
       - run: .ci/run "$JOB"
         env:
           JOB: ${{ matrix.job }}

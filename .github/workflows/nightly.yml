@@ -56,14 +56,22 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
           cache-dependency-path: "**/go.sum"
-      # The image has a C compiler, Java 17, Maven, Node.js, Cargo, conda, the AWS CLI and containerd.
+      # The image has a C compiler, Maven, Cargo, conda, the AWS CLI and containerd.
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: "25"
+      - uses: actions/setup-node@v7
+        if: matrix.clients
+        with:
+          node-version: "26"
       - uses: actions/setup-python@v7
         if: matrix.clients
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - name: Install packages
         if: matrix.packages
         run: |
@@ -106,7 +114,7 @@ jobs:
   debian:
     name: ${{ matrix.part }}
     runs-on: ubuntu-24.04
-    container: golang:1.26-bookworm
+    container: golang:1.27-bookworm
     timeout-minutes: 45
     strategy:
       fail-fast: false

@@ -200,6 +200,6 @@ func TestConnect(t *testing.T) {
 			t.Fatalf("offset %d: %s instead of %s", r.Offset, r.Value, value(i))
 		}
 	}
-	note("Kafka Connect 4.1.0, two workers, one is killed, and a broker: %s",
+	note("Kafka Connect 4.4.0, two workers, one is killed, and a broker: %s",
 		map[bool]string{true: "FAILED", false: "ok"}[t.Failed()])
 }

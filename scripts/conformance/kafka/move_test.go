@@ -240,7 +240,7 @@ func TestMoveFromKafka(t *testing.T) {
 	stores(kafka, 2*n/3)
 	send(t, kafka, franz{}, topic, "zstd", 2*n/3, n)
 	reads(kafka, 2*n/3, n)
-	note("from Kafka 4.1.0 to Flotilla and back, by MirrorMaker 4.1.0, with groups' offsets: %s",
+	note("from Kafka 4.4.0 to Flotilla and back, by MirrorMaker 4.4.0, with groups' offsets: %s",
 		map[bool]string{true: "FAILED", false: "ok"}[t.Failed()])
 }
 
@@ -273,6 +273,6 @@ func TestMirrorMaker(t *testing.T) {
 	if err := errors.Join(exactly(stored, 0, n), ordered(stored)); err != nil {
 		t.Error(err)
 	}
-	note("MirrorMaker 4.1.0 between two clusters, with groups' offsets: %s",
+	note("MirrorMaker 4.4.0 between two clusters, with groups' offsets: %s",
 		map[bool]string{true: "FAILED", false: "ok"}[t.Failed()])
 }

@@ -8,7 +8,7 @@
     <dependency>
       <groupId>software.amazon.kinesis</groupId>
       <artifactId>amazon-kinesis-client</artifactId>
-      <version>3.2.1</version>
+      <version>3.5.4</version>
       <exclusions>
         <exclusion> <!-- The Glue schema registry is optional, and large. -->
           <groupId>software.amazon.glue</groupId>
@@ -19,7 +19,7 @@
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
-      <version>2.0.17</version>
+      <version>2.0.20</version>
     </dependency>
   </dependencies>
 </project>

@@ -8,7 +8,7 @@
     <dependency>
       <groupId>com.google.cloud</groupId>
       <artifactId>google-cloud-pubsub</artifactId>
-      <version>1.141.0</version>
+      <version>1.164.0</version>
     </dependency>
   </dependencies>
 </project>

@@ -8,7 +8,7 @@
     <dependency>
       <groupId>software.amazon.awssdk</groupId>
       <artifactId>sqs</artifactId>
-      <version>2.35.0</version>
+      <version>2.61.10</version>
     </dependency>
   </dependencies>
 </project>
