@@ -35,7 +35,7 @@ func (i *Identity) Expiries() (all []Expiry) {
 	add := func(role string, certs []*x509.Certificate) {
 		if len(certs) > 0 {
 			cert := slices.MinFunc(certs, func(a, b *x509.Certificate) int { return due(a).Compare(due(b)) })
-			all = append(all, Expiry{Role: role, Subject: cert.Subject.String(), Due: due(cert), At: cert.NotAfter})
+			all = append(all, Expiry{Role: role, Subject: subjectOf(cert), Due: due(cert), At: cert.NotAfter})
 		}
 	}
 	add(RoleBroker, chain[:1])

@@ -2,9 +2,11 @@ package secure
 
 import (
 	"crypto/x509"
+	"encoding/asn1"
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -118,7 +120,21 @@ func (m Mapping) of(c *x509.Certificate) string {
 	if len(m.rules) == 0 && c.Subject.CommonName != "" {
 		return c.Subject.CommonName
 	}
-	return m.name(c.Subject.String())
+	return m.name(subjectOf(c))
+}
+
+// subjectOf writes each attribute without a short name, such as DC or emailAddress, as OID=#hex. Stored ACLs and the
+// operators' rules have that form, whereas pkix.Name.String writes such a value as text.
+func subjectOf(c *x509.Certificate) string {
+	subject := c.Subject
+	subject.Names = slices.Clone(subject.Names)
+	for i, attribute := range subject.Names {
+		der, err := asn1.Marshal(attribute.Value)
+		if err == nil {
+			subject.Names[i].Value = asn1.RawValue{FullBytes: der}
+		}
+	}
+	return subject.String()
 }
 
 // name is that of a subject; empty if no rule matches.
