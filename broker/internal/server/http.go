@@ -32,6 +32,9 @@ type HTTP struct {
 	http2 bool // also serve HTTP/2; see AlsoHTTP
 }
 
+// headerBytesMax limits the size of the headers of a request, and thereby their number.
+const headerBytesMax = 64 << 10
+
 // HandleHTTP makes s serve HTTP.
 func (s *Server) HandleHTTP(h HTTP) {
 	handler := s.Panics.Handler(s.Name, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -50,7 +53,8 @@ func (s *Server) HandleHTTP(h HTTP) {
 	srv := &http.Server{
 		Handler: s.DiscardingBodies(handler, h.DiscardBytes), ConnContext: WithConn,
 		ErrorLog:       s.Logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
-		MaxHeaderBytes: 64 << 10, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
+		MaxHeaderBytes: headerBytesMax, MaxHeaderValueCount: headerBytesMax,
+		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
 		ReadTimeout: cmp.Or(h.ReadTimeout, StallTimeout), WriteTimeout: cmp.Or(h.WriteTimeout, StallTimeout),
 	}
 	if h.http2 || h.Multiplexed {
