@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"math"
 	"strconv"
@@ -83,10 +85,10 @@ func (m millis) MarshalCBOR() ([]byte, error) {
 	return append([]byte{cborTimeTag}, number...), err
 }
 
-// UnmarshalJSON implements json.Unmarshaler.
-func (m *millis) UnmarshalJSON(text []byte) error {
+// UnmarshalJSONFrom reads from the decoder of the whole request, so that an error names its field.
+func (m *millis) UnmarshalJSONFrom(decoder *jsontext.Decoder) error {
 	var seconds float64
-	if err := json.Unmarshal(text, &seconds); err != nil {
+	if err := jsonv2.UnmarshalDecode(decoder, &seconds); err != nil {
 		return err
 	}
 	return m.set(math.Round(seconds*1e6) / 1000) // truncates microseconds, without the error of the binary fraction

@@ -84,7 +84,8 @@ func (q *request) decode(into any) error {
 	}
 	err := json.Unmarshal(bytes.TrimPrefix(q.body, []byte("\ufeff")), into)
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return badRequest.Errorf("%s: expected %s, got %.40s", cmp.Or(e.Field, "the request body"), e.Type.Kind(), e.Value)
+		return badRequest.Errorf("%.200s: expected %s, got %.40s", cmp.Or(e.Field, "the request body"), e.Type.Kind(),
+			e.Value)
 	}
 	if err != nil {
 		return badRequest.Errorf("invalid request body: %v", err)

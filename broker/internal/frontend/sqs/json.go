@@ -22,7 +22,7 @@ func (p jsonProtocol) decode(into any) error {
 		return malformed.errorf("The request has %d parameters: %d are allowed.", n+1, formFieldsMax)
 	}
 	if err := json.Unmarshal(p.body, into); err != nil {
-		return malformed.errorf("The request cannot be read: %v", err)
+		return malformed.errorf("The request cannot be read: %.200v", err)
 	}
 	return nil
 }

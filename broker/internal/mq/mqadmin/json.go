@@ -35,7 +35,7 @@ func Decode(text []byte, into any) error {
 		return invalid("invalid JSON in line %d: %v", line(e.Offset), e)
 	}
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return invalid("line %d: %s cannot be a JSON %s", line(e.Offset), cmp.Or(e.Field, "the document"), e.Value)
+		return invalid("line %d: %.200s cannot be a JSON %s", line(e.Offset), cmp.Or(e.Field, "the document"), e.Value)
 	}
 	if err != nil {
 		return invalid("%v", err)

@@ -117,11 +117,12 @@ func (d *jsonDocument) next() (piece, error) {
 
 // syntaxError takes an error at the very end of an input without a final newline for a cut.
 func (d *jsonDocument) syntaxError(err error) error {
-	if d.lines.atOpenEnd() && strings.Contains(err.Error(), `'\n'`) {
+	next, _ := d.peek(",")
+	switch text := err.Error(); {
+	case d.lines.atOpenEnd() && (strings.Contains(text, `'\n'`) || strings.HasSuffix(text, `\n" in string`)):
 		err = errCutOff
-	}
-	if next, _ := d.peek(","); d.inArray && next == ']' { // package json reports the comma, which is on an earlier line
-		err = errors.New("invalid character ']' after a comma")
+	case d.inArray && (next == ']' || next == '}') && strings.Contains(text, "','"): // that comma is on an earlier line
+		err = fmt.Errorf("invalid character %q after a comma", next)
 	}
 	return fmt.Errorf("%w: %w", errNotJSON, err)
 }

@@ -85,6 +85,8 @@ func TestPieces(t *testing.T) {
 	}
 	for input, want := range map[string]string{
 		"[\n{},\n]\n": "invalid character ']'", "[\n{},\n{}\n": "ends inside", "{\n},\n{\n}": "invalid character ','",
+		"[\n{},\n}\n": "line 3: invalid JSON: invalid character '}'",
+		"[\n\"x\\u00": "ends inside", "[\n\"x\\": "ends inside",
 		"{\n" + strings.Repeat("\"a\":1,\n", 99): "--max-line-bytes", "// note\n{\n}\n": "--input-format lines",
 	} {
 		if got := piecesOf(input, fileOptions("a.json", input)); !strings.HasPrefix(got, "line ") ||
