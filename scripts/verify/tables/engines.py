@@ -63,7 +63,7 @@ def open_duckdb(args):
             SECRET '{os.environ["AWS_SECRET_ACCESS_KEY"]}')"""
         )
     db.execute(
-        f"""ATTACH 'warehouse' AS lake (TYPE iceberg, ENDPOINT '{args.catalog}', AUTHORIZATION_TYPE 'none',
+        f"""ATTACH 'warehouse' AS lake (TYPE iceberg, URI '{args.catalog}', AUTHORIZATION_TYPE 'none',
         ACCESS_DELEGATION_MODE 'none')"""
     )
     return db
