@@ -33,6 +33,7 @@ var exclusions = []exclusion{
 	{`/shovels?/`, "Flotilla has no shovels"},
 	{`PUT /api/parameters/.* creates the parameter`, "the parameter is a federation upstream"},
 	{`GET /api/parameters when there are runtime parameters`, "the parameters are a federation upstream and a shovel"},
+	{`non-privileged user, case 2`, "the suite needs an unsecured broker, which denies nothing"},
 }
 
 // TestRabbitHole runs the test suite of the Go client on which Terraform's provider and the Kubernetes topology

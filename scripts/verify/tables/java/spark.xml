@@ -20,5 +20,16 @@
       <artifactId>sqlite-jdbc</artifactId>
       <version>3.55.0.0</version>
     </dependency>
+    <!-- The Hadoop that Spark names does not run on Java 25. -->
+    <dependency>
+      <groupId>org.apache.hadoop</groupId>
+      <artifactId>hadoop-client-api</artifactId>
+      <version>3.5.0</version>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.hadoop</groupId>
+      <artifactId>hadoop-client-runtime</artifactId>
+      <version>3.5.0</version>
+    </dependency>
   </dependencies>
 </project>
