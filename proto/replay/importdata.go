@@ -38,6 +38,11 @@ func (d *data) UnmarshalJSONFrom(decoder *jsontext.Decoder) error {
 	return err
 }
 
+// parse reads one value. As in decodeObject, its strings may have bytes that are not UTF-8.
+func (d *data) parse(raw []byte) error {
+	return d.UnmarshalJSONFrom(jsontext.NewDecoder(bytes.NewReader(raw), json.DefaultOptionsV1()))
+}
+
 // unescape decodes the inside of a JSON string. It keeps the bytes that are not UTF-8, which package json replaces.
 func unescape(text []byte) ([]byte, error) {
 	out := make([]byte, 0, len(text))
@@ -121,6 +126,6 @@ func parseKcatHeader(elements []json.RawMessage) (record.HeaderField, error) {
 		return record.HeaderField{}, errors.New("expected a name, followed by its value")
 	}
 	var name, value data
-	err := cmp.Or(json.Unmarshal(elements[0], &name), json.Unmarshal(elements[1], &value))
+	err := cmp.Or(name.parse(elements[0]), value.parse(elements[1]))
 	return record.HeaderField{Key: string(name.bytes), Value: value.bytes}, err
 }

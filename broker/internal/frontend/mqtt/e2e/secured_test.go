@@ -110,8 +110,8 @@ func acls(s secured) {
 	ada := s.as("ada", "hers").trySubscribe("devices/+/in", packet.NotAuthorized).subscribe("devices/ada/in")
 	forbidden := message("devices/bob/out", "forged")
 	for login, reason := range map[packet.Login]packet.Reason{
-		{User: "ada"}:                    packet.NotAuthorized,
-		{User: "ada", Password: "wrong"}: packet.BadUserNameOrPassword,
+		{User: "ada"}:                                       packet.NotAuthorized,
+		{User: "ada", Password: "wrong"}:                    packet.BadUserNameOrPassword,
 		{User: "bob", Password: "secret", ClientID: "hers"}: packet.NotAuthorized,
 	} {
 		s.dialTLS(s.plain, packet.V5).hello(login).want(packet.ConnAck, reason)
