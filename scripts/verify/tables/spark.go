@@ -20,7 +20,7 @@ type spark struct {
 }
 
 func startSpark(java, dir string) (*spark, error) {
-	args := []string{"-Dio.netty.tryReflectionSetAccessible=true"}
+	args := []string{"-Dio.netty.tryReflectionSetAccessible=true", "--sun-misc-unsafe-memory-access=allow"}
 	for _, name := range []string{"java.lang.invoke", "java.nio", "sun.nio.ch", "sun.util.calendar"} {
 		args = append(args, "--add-opens=java.base/"+name+"=ALL-UNNAMED")
 	}
