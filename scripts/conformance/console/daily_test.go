@@ -44,6 +44,9 @@ func (p *tab) fits(name string) {
 	p.t.Helper()
 	for _, width := range []int64{narrowWindow, wideWindow} {
 		p.do("changing the window", chromedp.EmulateViewport(width, 860))
+		// A script gets the event of the new size only with the next frame.
+		ask[bool](p, `window.painted = false; !void requestAnimationFrame(() => { window.painted = true })`)
+		p.until("the next frame", `window.painted`)
 		p.snapshot(fmt.Sprint(name, "-", width))
 		if got := ask[int64](p, `document.documentElement.scrollWidth`); got > width {
 			p.t.Errorf("%s is %d pixels wide in a window of %d", name, got, width)
