@@ -14,8 +14,5 @@ func TestCallsCarryEverything(t *testing.T) {
 }
 
 func FuzzCalls(f *testing.F) {
-	f.Add([]byte{0, 1, 2, 3, 1, 1, 'a'})
-	f.Fuzz(func(t *testing.T, b []byte) {
-		callstest.Read(t, methodStopping, b)
-	})
+	callstest.Fuzz(f, callstest.TargetOf(methodStopping))
 }

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/flotilla-log/flotilla/partition/internal/archive"
 	"github.com/flotilla-log/flotilla/proto/record"
 	"github.com/flotilla-log/flotilla/raftlog"
 )
@@ -81,9 +82,21 @@ func TestProducerTableIsBounded(t *testing.T) {
 	}
 }
 
+var firstObject = archive.Entry{Term: 3, Nonce: 1, Newest: 7, ObjectInfo: raftlog.ObjectInfo{FirstIndex: 1, LastIndex: 5,
+	PrevTerm: 1, LastTerm: 2, NextOffset: 10, MaxTimestamp: 6, FirstAborted: -1, SegmentBytes: 100, Size: 400}}
+
 func FuzzDecodeSnapshot(f *testing.F) {
 	f.Add(sampleSnapshot().encode())
 	f.Add((&snapshot{}).encode())
+	s := &snapshot{next: 20}
+	if !(archiveCommand{firstObject}).apply(s, firstObject.Term) {
+		f.Fatal("the object is not archived")
+	}
+	f.Add(s.encode())
+	s.mirror = mirrorState{role: Role{ModeMirror, 1}, offset: 10, flags: mirrorHasRecords, stopped: "reason"}
+	f.Add(s.encode())
+	s.shardEpoch = 3
+	f.Add(s.encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s, err := decodeSnapshot(b)
 		if err != nil {
@@ -97,10 +110,18 @@ func FuzzDecodeSnapshot(f *testing.F) {
 }
 
 func FuzzDecodeCommand(f *testing.F) {
-	f.Add(trimCommand{logStart: 1, index: 2}.encode())
-	f.Add(cleanCommand{upTo: 300}.encode())
-	f.Add(rewindCommand{}.encode())
-	f.Add(expireProducersCommand{ids: []int64{7, 300}}.encode())
+	for _, c := range []command{
+		trimCommand{logStart: 1, index: 2}, cleanCommand{upTo: 300}, rewindCommand{}, forgetProducersCommand{},
+		expireProducersCommand{ids: []int64{7, 300}}, importedProducer(FirstPortableProducerID),
+		archiveCommand{firstObject}, evictCommand{to: 10}, forgetCommand{to: firstObject.End()},
+		roleCommand{role: Role{ModeMirror, 1}, term: 2}, mirrorStatusCommand{epoch: 1, stopped: "reason"},
+		shardEpochCommand{epoch: 3, term: 2},
+	} {
+		if _, err := decodeCommand(c.encode()); err != nil {
+			f.Fatal(err)
+		}
+		f.Add(c.encode())
+	}
 	f.Add([]byte{0xF1, 1})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, err := decodeCommand(b)

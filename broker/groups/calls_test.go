@@ -9,6 +9,5 @@ import (
 func TestCallsCarryEverything(t *testing.T) { callstest.Carry(t, methodAdmin) }
 
 func FuzzCalls(f *testing.F) {
-	f.Add([]byte{0, 1, 2, 3, 1, 1, 'a'})
-	f.Fuzz(func(t *testing.T, b []byte) { callstest.Read(t, methodAdmin, b) })
+	callstest.Fuzz(f, callstest.TargetOf(methodAdmin))
 }

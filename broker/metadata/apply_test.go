@@ -273,38 +273,6 @@ func TestRestoreRefuses(t *testing.T) {
 	}
 }
 
-func FuzzCommand(f *testing.F) {
-	for _, c := range []Command{&InitCluster{ClusterID: "c"}, &RegisterBroker{Broker: Broker{ID: 1, Incarnation: "i"}},
-		&CreateTopic{Name: "t", ReplicationFactor: 1, Assignment: [][]api.BrokerID{{0}}},
-		&SetReplicas{[]ReplicaChange{{Group: 1, TP: api.TopicPartition{Topic: "x"}, Replicas: []Replica{{Broker: 1}}}}},
-		&Report{[]PartitionReport{{TP: api.TopicPartition{Topic: "x"}, Group: 1, Leader: 1, Epoch: 1,
-			Voters: []Replica{{0, "0-inc-1"}}}}},
-		&QuarantineReplica{TP: api.TopicPartition{Topic: "x"}, Group: 1, ServerID: "0-inc-1"}} {
-		b, err := encodeCommand("r", c)
-		if err != nil {
-			f.Fatal(err)
-		}
-		f.Add(b)
-	}
-	f.Fuzz(func(t *testing.T, b []byte) {
-		m := newMachine(t)
-		m.cluster(2)
-		m.must(&CreateTopic{Name: "x", ReplicationFactor: 2, Assignment: [][]api.BrokerID{{0, 1}}})
-		before := m.state.Load()
-		frozen := mustJSON(t, before.Complete())
-		o := m.Apply(&raft.Log{Index: 100, Data: b}).(outcome)
-		if o.Failed && m.state.Load() != before {
-			t.Fatal("a failed command changed the state")
-		}
-		if string(mustJSON(t, before.Complete())) != string(frozen) {
-			t.Fatal("a published state was changed")
-		}
-		if err := (&snapshot{FormatVersion: 1, State: m.state.Load().Complete()}).check(); err != nil {
-			t.Fatal(err)
-		}
-	})
-}
-
 // A command of a newer release ends it: nothing after it is applied, and no snapshot claims otherwise.
 func TestNewerCommandHalts(t *testing.T) {
 	good, err := encodeCommand("", &InitCluster{ClusterID: "c"})

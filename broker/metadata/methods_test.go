@@ -19,13 +19,12 @@ func TestCallsCarryEverything(t *testing.T) {
 }
 
 func FuzzCalls(f *testing.F) {
-	f.Add([]byte{0, 1, 2, 3, 1, 1, 'a'})
-	f.Fuzz(func(t *testing.T, b []byte) {
-		callstest.Read(t, methodPropose.Method, b)
-		callstest.Read(t, methodProgress.Method, b)
-		callstest.Read(t, methodPledge.Method, b)
-		callstest.Read(t, methodBootstrap.Method, b)
-	})
+	callstest.Fuzz(f,
+		callstest.TargetOf(methodPropose.Method),
+		callstest.TargetOf(methodProgress.Method),
+		callstest.TargetOf(methodPledge.Method),
+		callstest.TargetOf(methodBootstrap.Method),
+	)
 }
 
 // older makes a broker one that knows the methods in JSON only.

@@ -17,14 +17,13 @@ func TestCallsCarryEverything(t *testing.T) {
 }
 
 func FuzzCalls(f *testing.F) {
-	f.Add([]byte{0, 1, 2, 3, 1, 1, 'a'})
-	f.Fuzz(func(t *testing.T, b []byte) {
-		callstest.Read(t, methodTake, b)
-		callstest.Read(t, methodSettle, b)
-		callstest.Read(t, methodReady, b)
-		callstest.Read(t, methodWatch, b)
-		callstest.Read(t, methodNotice, b)
-		callstest.Read(t, methodLocks, b)
-		callstest.Read(t, methodAdmin, b)
-	})
+	callstest.Fuzz(f,
+		callstest.TargetOf(methodTake),
+		callstest.TargetOf(methodSettle),
+		callstest.TargetOf(methodReady),
+		callstest.TargetOf(methodWatch),
+		callstest.TargetOf(methodNotice),
+		callstest.TargetOf(methodLocks),
+		callstest.TargetOf(methodAdmin),
+	)
 }

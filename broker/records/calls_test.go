@@ -23,14 +23,13 @@ func TestCallsCarryEverything(t *testing.T) {
 }
 
 func FuzzCalls(f *testing.F) {
-	f.Add([]byte{0, 1, 2, 3, 1, 1, 'a'})
-	f.Fuzz(func(t *testing.T, b []byte) {
-		callstest.Read(t, methodListOffset, b)
-		callstest.Read(t, methodAppend, b)
-		callstest.Read(t, methodFetch, b)
-		callstest.Read(t, methodLease, b)
-		callstest.Read(t, methodRound, b)
-		callstest.Read(t, methodGather, b)
-		callstest.Read(t, methodWatch, b)
-	})
+	callstest.Fuzz(f,
+		callstest.TargetOf(methodListOffset),
+		callstest.TargetOf(methodAppend),
+		callstest.TargetOf(methodFetch),
+		callstest.TargetOf(methodLease),
+		callstest.TargetOf(methodRound),
+		callstest.TargetOf(methodGather),
+		callstest.TargetOf(methodWatch),
+	)
 }

@@ -16,13 +16,12 @@ func TestCallsCarryEverything(t *testing.T) {
 }
 
 func FuzzCalls(f *testing.F) {
-	f.Add([]byte{0, 1, 2, 3, 1, 1, 'a'})
-	f.Fuzz(func(t *testing.T, b []byte) {
-		callstest.Read(t, StatusMethod, b)
-		callstest.Read(t, methodDigests, b)
-		callstest.Read(t, methodCondemn, b)
-		callstest.Read(t, methodFiles, b)
-		callstest.Read(t, methodPiece, b)
-		callstest.Read(t, methodScrub, b)
-	})
+	callstest.Fuzz(f,
+		callstest.TargetOf(StatusMethod),
+		callstest.TargetOf(methodDigests),
+		callstest.TargetOf(methodCondemn),
+		callstest.TargetOf(methodFiles),
+		callstest.TargetOf(methodPiece),
+		callstest.TargetOf(methodScrub),
+	)
 }

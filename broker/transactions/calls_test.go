@@ -13,10 +13,9 @@ func TestCallsCarryEverything(t *testing.T) {
 }
 
 func FuzzCalls(f *testing.F) {
-	f.Add([]byte{0, 1, 2, 3, 1, 1, 'a'})
-	f.Fuzz(func(t *testing.T, b []byte) {
-		callstest.Read(t, methodRegister, b)
-		callstest.Read(t, methodMark, b)
-		callstest.Read(t, methodAdmin, b)
-	})
+	callstest.Fuzz(f,
+		callstest.TargetOf(methodRegister),
+		callstest.TargetOf(methodMark),
+		callstest.TargetOf(methodAdmin),
+	)
 }

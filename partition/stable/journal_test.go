@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"math/rand/v2"
 	"testing"
@@ -239,8 +240,32 @@ func TestNoSpaceInTheMiddle(t *testing.T) {
 }
 
 func FuzzReplay(f *testing.F) {
-	f.Add(frame(1, []change{{1, "a", []byte("b")}, {group: 2}}))
-	f.Fuzz(func(_ *testing.T, b []byte) { _, _, _, _ = replay(b) })
+	first := frame(1, []change{{1, "a", []byte("b")}, {group: 2}})
+	f.Add(first)
+	f.Add(append(first, frame(2, []change{{3, "c", []byte("d")}})...))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		for _, data := range [][]byte{b, withValidChecksums(b)} {
+			_, last, _, err := replay(data)
+			if err == nil && last == 0 {
+				t.Error("a journal without a commit is accepted")
+			}
+			if err != nil && !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrNewerFormat) {
+				t.Errorf("unclassified error %v", err)
+			}
+		}
+	})
+}
+
+// withValidChecksums returns a copy in which a mutated frame reaches the decoder.
+func withValidChecksums(data []byte) []byte {
+	data = bytes.Clone(data)
+	for off := 0; off+headerSize <= len(data); off += alignment {
+		b := data[off:]
+		if end := headerSize + int64(binary.LittleEndian.Uint32(b[12:])); end <= int64(len(b)) {
+			binary.LittleEndian.PutUint32(b[8:], crc32.Checksum(b[12:end], castagnoli))
+		}
+	}
+	return data
 }
 
 // pieces is a file system that notes the longest write to a new file.

@@ -2,8 +2,10 @@ package journal
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"reflect"
 	"testing"
 
@@ -87,6 +89,23 @@ func FuzzDecodeRecords(f *testing.F) {
 	})
 }
 
+// withValidChecksums returns a copy of a journal in which mutated frames reach the decoder. It also gives them the
+// salt, which differs between the processes of a fuzzing run. A frame whose checksum begins with a zero stays as it is.
+func withValidChecksums(data []byte, salt uint64) []byte {
+	data = bytes.Clone(data)
+	for pos := block; pos+headerSize <= len(data); pos += block {
+		b := data[pos:]
+		if b[8] == 0 {
+			continue
+		}
+		binary.LittleEndian.PutUint64(b[16:], salt)
+		if n, ok := frameLength(b, salt); ok && n <= int64(len(b)) {
+			binary.LittleEndian.PutUint32(b[8:], crc32.Checksum(b[12:n], castagnoli))
+		}
+	}
+	return data
+}
+
 func FuzzFindFrames(f *testing.F) {
 	disk := written(f, 3)
 	data, _ := read(f, disk, "/data/journal")
@@ -97,11 +116,17 @@ func FuzzFindFrames(f *testing.F) {
 		if len(b) < 2*block {
 			return
 		}
+		b = withValidChecksums(b, salt)
 		s := &scanner{file: bytes.NewReader(b), size: int64(len(b)), salt: salt}
 		err := s.findFrames()
 		frames := s.frames
-		if err != nil && !errors.Is(err, ErrDamaged) {
+		if err != nil && !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrNewerFormat) {
 			t.Fatal(err)
+		}
+		for _, found := range frames {
+			if _, err := s.validRecords(found); err != nil {
+				t.Fatalf("commit %d was accepted, and cannot be replayed: %v", found.seq, err)
+			}
 		}
 		for i := 1; i < len(frames); i++ {
 			if frames[i].seq != frames[i-1].seq+1 || reflect.DeepEqual(frames[i], frames[i-1]) {

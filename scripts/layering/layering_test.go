@@ -63,7 +63,7 @@ var layers = []layer{
 
 	{"commands", []string{"cmd/..."}, "proto client raftlog base contracts core broker"},
 	{"tests", []string{"scripts/...", "broker/brokertest/...", "broker/kafka/kafkafuzz", internal + "testkit/...",
-		"partition/partitiontest", internal + "storage/objectstore/gcs/gcstest",
+		"broker/calls/callstest", "partition/partitiontest", internal + "storage/objectstore/gcs/gcstest",
 		internal + "storage/objectstore/azure/azuretest"},
 		"proto client membership raftlog partition base contracts core server implementations listeners broker"},
 }

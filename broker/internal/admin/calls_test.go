@@ -15,11 +15,10 @@ func TestCallsCarryEverything(t *testing.T) {
 }
 
 func FuzzCalls(f *testing.F) {
-	f.Add([]byte{0, 1, 2, 3, 1, 1, 'a'})
-	f.Fuzz(func(t *testing.T, b []byte) {
-		callstest.Read(t, methodProblems, b)
-		callstest.Read(t, methodElect, b)
-		callstest.Read(t, methodClients, b)
-		callstest.Read(t, methodDiagnose, b)
-	})
+	callstest.Fuzz(f,
+		callstest.TargetOf(methodProblems),
+		callstest.TargetOf(methodElect),
+		callstest.TargetOf(methodClients),
+		callstest.TargetOf(methodDiagnose),
+	)
 }

@@ -7,9 +7,8 @@ import (
 )
 
 func FuzzCalls(f *testing.F) {
-	f.Add([]byte{0, 1, 2, 3, 1, 1, 'a'})
-	f.Fuzz(func(t *testing.T, b []byte) {
-		callstest.Read(t, methodRead, b)
-		callstest.Read(t, methodAppend, b)
-	})
+	callstest.Fuzz(f,
+		callstest.TargetOf(methodRead),
+		callstest.TargetOf(methodAppend),
+	)
 }

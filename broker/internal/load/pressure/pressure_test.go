@@ -22,8 +22,7 @@ import (
 func TestCallsCarryEverything(t *testing.T) { callstest.Carry(t, methodReport) }
 
 func FuzzCalls(f *testing.F) {
-	f.Add([]byte{2, 1, 4, 1, 'a', 0, 3})
-	f.Fuzz(func(t *testing.T, b []byte) { callstest.Read(t, methodReport, b) })
+	callstest.Fuzz(f, callstest.TargetOf(methodReport))
 }
 
 func newExchange() *Exchange {

@@ -9,6 +9,5 @@ import (
 func TestCallsCarryEverything(t *testing.T) { callstest.Carry(t, methodUsage) }
 
 func FuzzCalls(f *testing.F) {
-	f.Add([]byte{1, 8, 2, 2, 2, 2, 2, 2, 1, 0})
-	f.Fuzz(func(t *testing.T, b []byte) { callstest.Read(t, methodUsage, b) })
+	callstest.Fuzz(f, callstest.TargetOf(methodUsage))
 }

@@ -90,6 +90,5 @@ func TestFailureOnTheWaySaysWhetherTheCallMayHaveRun(t *testing.T) {
 func TestMethodCarriesAllFields(t *testing.T) { callstest.Carry(t, methodRelay) }
 
 func FuzzRelay(f *testing.F) {
-	f.Add([]byte{1, 'b', 1, 1, 'x'})
-	f.Fuzz(func(t *testing.T, b []byte) { callstest.Read(t, methodRelay, b) })
+	callstest.Fuzz(f, callstest.TargetOf(methodRelay))
 }

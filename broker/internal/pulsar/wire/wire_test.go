@@ -11,6 +11,7 @@ import (
 	"github.com/klauspost/compress/snappy"
 	"github.com/pierrec/lz4/v4"
 
+	"github.com/flotilla-log/flotilla/broker/internal/testkit/testvalue"
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
@@ -53,7 +54,10 @@ func TestDecompress(t *testing.T) {
 
 func FuzzDecode(f *testing.F) {
 	for _, t := range commands {
-		f.Add(Append(nil, reflect.New(t).Interface())[4:])
+		command := reflect.New(t).Interface()
+		f.Add(Append(nil, command)[4:])
+		testvalue.Fill(command)
+		f.Add(Append(nil, command)[4:])
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		command, _, err := Decode(b)
