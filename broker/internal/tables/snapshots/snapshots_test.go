@@ -402,8 +402,10 @@ func FuzzManifests(f *testing.F) {
 	tb := newIntTable(f)
 	tb.append(tb.file(map[int][]byte{1000: serialize(int32(1))}))
 	list, manifest := tb.m.Current().ManifestList, tb.manifests()[0].FilePath()
-	f.Add(tb.read(list))
-	f.Add(tb.read(manifest))
+	for _, uri := range []string{list, manifest} {
+		f.Add(tb.read(uri))
+		f.Add(rewritten(tb.read(uri), 5, func(map[string]any) {})) // uncompressed, so that mutations reach the entries
+	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		_, _ = tb.countWith(list, data)
 		if n, err := tb.countWith(manifest, data); err == nil && n == 0 {
