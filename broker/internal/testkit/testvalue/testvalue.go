@@ -7,56 +7,62 @@ import (
 	"time"
 )
 
-// Filled returns a value in which each exported field is set, each to something else.
+// Filled returns a value in which each field is set, each to something else. Interfaces and arrays stay zero. The type
+// must not contain itself. An unexported field panics, so that no round trip leaves one out unnoticed.
 func Filled[T any]() (v T) {
-	Fill(&v)
+	new(filler).fill(reflect.ValueOf(&v).Elem())
 	return v
 }
 
-// Fill fills the value that pointer points to, as Filled does. The type must not contain itself. Interfaces stay nil.
+// Fill fills the value that pointer points to as Filled does, but skips unexported fields.
 func Fill(pointer any) {
-	next := int64(0)
-	fill(reflect.ValueOf(pointer).Elem(), &next)
+	f := filler{skipUnexported: true}
+	f.fill(reflect.ValueOf(pointer).Elem())
 }
 
-func fill(v reflect.Value, next *int64) {
-	*next++
-	if !v.CanSet() {
+type filler struct {
+	next           int64
+	skipUnexported bool
+}
+
+func (f *filler) fill(v reflect.Value) {
+	f.next++
+	if f.skipUnexported && !v.CanSet() {
 		return
 	}
 	if at, ok := v.Addr().Interface().(*time.Time); ok {
-		*at = time.UnixMilli(*next)
+		*at = time.UnixMilli(f.next)
 		return
 	}
 	switch v.Kind() {
 	case reflect.Struct:
 		for i := range v.NumField() {
-			fill(v.Field(i), next)
+			f.fill(v.Field(i))
 		}
 	case reflect.Slice:
 		if v.Type().Elem().Kind() == reflect.Uint8 {
-			v.SetBytes(strconv.AppendInt(nil, *next, 10)) // a number is also valid as a json.RawMessage
+			v.SetBytes(strconv.AppendInt(nil, f.next, 10)) // a number is also valid as a json.RawMessage
 			return
 		}
 		v.Set(reflect.MakeSlice(v.Type(), 2, 2))
-		fill(v.Index(0), next)
-		fill(v.Index(1), next)
+		f.fill(v.Index(0))
+		f.fill(v.Index(1))
 	case reflect.Map:
 		key, elem := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
-		fill(key, next)
-		fill(elem, next)
+		f.fill(key)
+		f.fill(elem)
 		v.Set(reflect.MakeMap(v.Type()))
 		v.SetMapIndex(key, elem)
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
-		fill(v.Elem(), next)
+		f.fill(v.Elem())
 	case reflect.String:
-		v.SetString(string(rune('a' + *next%26)))
+		v.SetString(string(rune('a' + f.next%26)))
 	case reflect.Bool:
 		v.SetBool(true)
 	case reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
-		v.SetUint(uint64(*next % 100))
+		v.SetUint(uint64(f.next % 100))
 	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
-		v.SetInt(*next % 100)
+		v.SetInt(f.next % 100)
 	}
 }
