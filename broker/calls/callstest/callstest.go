@@ -59,11 +59,15 @@ type Target struct {
 	read func(*testing.T, []byte)
 }
 
-// TargetOf returns a target whose seeds are a request and a response with all their fields set.
+// TargetOf returns a target whose seeds are a request and a response with their exported fields set.
 func TargetOf[Req, Resp any](m calls.Method[Req, Resp]) Target {
 	seed := func(f *testing.F) {
 		var peer echo
-		m.Handle(&peer, func(context.Context, Req) (Resp, error) { return testvalue.Filled[Resp](), nil })
+		var req Req
+		var resp Resp
+		testvalue.Fill(&req)
+		testvalue.Fill(&resp)
+		m.Handle(&peer, func(context.Context, Req) (Resp, error) { return resp, nil })
 		serve := peer.handler
 		peer.handler = func(ctx context.Context, from raft.ServerAddress, request []byte) ([]byte, error) {
 			f.Add(bytes.Clone(request))
@@ -71,7 +75,7 @@ func TargetOf[Req, Resp any](m calls.Method[Req, Resp]) Target {
 			f.Add(bytes.Clone(response))
 			return response, err
 		}
-		if _, err := m.Call(f.Context(), &peer, "1", testvalue.Filled[Req]()); err != nil {
+		if _, err := m.Call(f.Context(), &peer, "1", req); err != nil {
 			f.Fatalf("method %#x does not read its seeds: %v", uint16(m.Number), err)
 		}
 	}
