@@ -82,14 +82,17 @@ func TestProducerTableIsBounded(t *testing.T) {
 	}
 }
 
-var firstObject = archive.Entry{Term: 3, Nonce: 1, Newest: 7, ObjectInfo: raftlog.ObjectInfo{FirstIndex: 1, LastIndex: 5,
-	PrevTerm: 1, LastTerm: 2, NextOffset: 10, MaxTimestamp: 6, FirstAborted: -1, SegmentBytes: 100, Size: 400}}
+var firstObject = archive.Entry{Term: 3, Nonce: 1, Newest: 7, ObjectInfo: raftlog.ObjectInfo{
+	FirstIndex: 1, LastIndex: 5, PrevTerm: 1, LastTerm: 2, NextOffset: 10, MaxTimestamp: 6, FirstAborted: -1,
+	SegmentBytes: 100, Size: 400,
+}}
 
 func FuzzDecodeSnapshot(f *testing.F) {
 	f.Add(sampleSnapshot().encode())
 	f.Add((&snapshot{}).encode())
 	s := &snapshot{next: 20}
-	if !(archiveCommand{firstObject}).apply(s, firstObject.Term) {
+	archived := archiveCommand{firstObject}.apply(s, firstObject.Term)
+	if !archived {
 		f.Fatal("the object is not archived")
 	}
 	f.Add(s.encode())
