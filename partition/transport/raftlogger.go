@@ -35,7 +35,8 @@ type raftLogger struct {
 // expected are the reasons for unanswered calls that others have logged, or will if they last (peer.complain), and
 // those that raft's next attempt is the answer to.
 var expected = []error{ErrUnreachable, ErrConnLost, ErrUnknownGroup, ErrWrongServer, ErrGroupClosed, ErrClosed,
-	ErrOvertaken, ErrBusy, errReplaced, errLeft, errIdle, raft.ErrLeadershipTransferInProgress}
+	ErrOvertaken, ErrBusy, errReplaced, errLeft, errIdle, raft.ErrLeadershipTransferInProgress,
+	raft.ErrNothingNewToSnapshot}
 
 // newerTerm is how raft says, as an error, that a leader has heard of its successor.
 const newerTerm = "peer has newer term, stopping replication"

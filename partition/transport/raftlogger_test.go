@@ -51,6 +51,7 @@ func TestRaftLogger(t *testing.T) {
 	log.Error(getFailed, "index", 1, "error", raft.ErrLogNotFound)
 	log.Error("failed to take snapshot", "error", errors.New(
 		"cannot take snapshot now, wait until the configuration entry at 457 has been applied (have applied 456)"))
+	log.Error("failed to take snapshot", "error", raft.ErrNothingNewToSnapshot)
 	for _, err := range []error{ErrUnreachable, ErrUnknownGroup, ErrWrongServer, ErrConnLost} {
 		log.Error("failed to appendEntries to", "peer", "2", "error", fmt.Errorf("raft group 7: %w", err))
 	}
