@@ -116,6 +116,8 @@ type Plan struct {
 	Newcomers bool
 	// Loss, unless it is nil, replaces the workload and the faults by the loss of a quorum and its recovery.
 	Loss *Loss
+	// OrdinaryDay replaces the workload and the faults by an operator's routine work, during which no broker may warn.
+	OrdinaryDay bool
 	// MustCheck are the keys of Result.Checked without which the run is invalid.
 	MustCheck []string
 	// RoughStart: the founders are killed while they start for the first time.

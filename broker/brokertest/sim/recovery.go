@@ -90,36 +90,18 @@ type lossPartition struct {
 func (r *run) runLoss(rng *rand.Rand) Result {
 	l := &lossRun{run: r, Loss: r.plan.Loss, rng: rng, store: objectstore.NewMemory(r.plan.Seed)}
 	r.c.Tune = l.tune
-	for _, step := range []struct {
-		name string
-		do   func() error
-	}{
+	r.inOrder([]namedStep{
 		{"starting", l.start}, {"losing brokers", l.lose}, {"refusals", l.refusals}, {"recovering", l.recoverCluster},
 		{"verdicts", l.checkVerdicts}, {"records", l.checkRecords},
 		{"new topic", l.checkNewTopic}, {"lost brokers return", l.returnLost},
 		{"replacing", l.replace}, {"repair", l.awaitRepair}, {"records after the repair", l.checkRecords},
 		{"unknown object", l.checkUnknownObject},
-	} {
-		r.logf("-- %s", step.name)
-		if err := step.do(); err != nil {
-			r.problem("%s: %v", step.name, err)
-			break
-		}
-	}
+	})
 	l.restarts.Wait()
 	if l.client != nil {
 		_ = l.client.Close()
 	}
-	for _, n := range r.c.Members() {
-		n.Kill(false)
-	}
-	r.awaitEndings()
-	out := Result{Name: r.plan.Name, Seed: r.plan.Seed, Verdict: "ok", Problems: r.problems, Timeline: r.timeline,
-		Checked: r.checks, VirtualMs: r.rec.Now().Milliseconds()}
-	if len(out.Problems) > 0 {
-		out.Verdict = "FAIL"
-	}
-	return out
+	return r.killAndReport()
 }
 
 func (l *lossRun) tune(cfg *broker.Config) {

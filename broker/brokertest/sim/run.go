@@ -139,6 +139,9 @@ func Run(p Plan, log hclog.Logger) Result {
 	if p.Loss != nil {
 		return r.runLoss(fork(rng))
 	}
+	if p.OrdinaryDay {
+		return r.runOrdinaryDay(fork(rng))
+	}
 	r.work = newWorkload(r.c, r.rec, p.Pace)
 	r.work.replicas = p.Replicas
 	r.work.flush, r.work.absent, r.work.operated = p.Flush, p.Absent, p.Operated
@@ -151,10 +154,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		r.tiers.store = objectstore.NewMemory(p.Seed)
 	}
 	r.c.Tune = r.tune
-	for _, step := range []struct {
-		name string
-		do   func() error
-	}{
+	r.inOrder([]namedStep{
 		{"starting", func() error { return r.boot(fork(rng)) }},
 		{"workload", func() error { return r.work.start(fork(rng)) }},
 		{"retention", r.startRetention},
@@ -227,13 +227,7 @@ func Run(p Plan, log hclog.Logger) Result {
 		{"promoted logs", r.checkPromotions},
 		{"restores", r.checkBackups},
 		{"unused objects", r.swept},
-	} {
-		r.logf("-- %s", step.name)
-		if err := step.do(); err != nil {
-			r.problem("%s: %v", step.name, err)
-			break
-		}
-	}
+	})
 	r.finish()
 	return r.result()
 }

@@ -370,6 +370,7 @@ var scenarios = []Plan{
 	anyMajority("any-majority-of-five", 5),
 	seeded(1, anyMajorityWith("any-majority-tiered", withTiering)),
 	seeded(1, anyMajorityWith("any-majority-backups", withBackups)),
+	{Name: "ordinary-day", Founders: 3, SyncMs: slow, OrdinaryDay: true},
 }
 
 // The disks of scenarios: syncs take a fraction of a millisecond, or several.
