@@ -1,10 +1,10 @@
 package server
 
 import (
-	"errors"
 	"io"
 	"net"
 	"net/http"
+	"sync/atomic"
 	"time"
 )
 
@@ -16,7 +16,8 @@ const discardBytesMin = 64 << 10
 // bytes can raise the one on size. HandleHTTP applies it to every handler.
 func (s *Server) DiscardingBodies(next http.Handler, bytes int64) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body := r.Body // the handler may replace it
+		var body io.Reader = r.Body // the handler may replace it
+		expected := watchExpected(r)
 		next.ServeHTTP(w, r)
 		left := max(bytes, lingerLimit(ConnOf(r)))
 		if !needsDiscarding(r, left) {
@@ -28,21 +29,41 @@ func (s *Server) DiscardingBodies(next http.Handler, bytes int64) http.Handler {
 			if w.Header().Get("Content-Length") == "" {
 				return
 			}
-			_ = control.Flush() // on a broken connection the read fails too
+			_ = control.EnableFullDuplex() // or else the flush closes the body
+			_ = control.Flush()            // on a broken connection the read fails too
 		}
-		conn, _ := ConnOf(r).(net.Conn)
+		if conn, ok := ConnOf(r).(net.Conn); ok && expected != nil && !expected.asked.Load() {
+			// The response has preceded 100 Continue, so package http has given up the body and the connection.
+			body = conn
+		}
 		for began := time.Now(); left >= 0 && s.Stopping.Err() == nil; left -= discardBytesMin {
 			_ = control.SetReadDeadline(lingerServing.deadline(began))
-			_, err := io.CopyN(io.Discard, body, discardBytesMin)
-			if errors.Is(err, http.ErrBodyReadAfterClose) && conn != nil && r.Header.Get("Expect") != "" {
-				// Package http gives up the body and the connection if a response precedes 100 Continue.
-				_, err = io.CopyN(io.Discard, conn, discardBytesMin)
-			}
-			if err != nil {
+			if _, err := io.CopyN(io.Discard, body, discardBytesMin); err != nil {
 				return
 			}
 		}
 	})
+}
+
+// expectedBody is a request body that the server asks for with 100 Continue, at the first read.
+type expectedBody struct {
+	io.ReadCloser
+	asked atomic.Bool
+}
+
+func (b *expectedBody) Read(p []byte) (int, error) {
+	b.asked.Store(true)
+	return b.ReadCloser.Read(p)
+}
+
+// watchExpected wraps the body of an HTTP/1.1 request with Expect. For any other request it returns nil.
+func watchExpected(r *http.Request) *expectedBody {
+	if r.ProtoMajor != 1 || r.ProtoMinor == 0 || r.Header.Get("Expect") == "" {
+		return nil
+	}
+	b := &expectedBody{ReadCloser: r.Body}
+	r.Body = b
+	return b
 }
 
 // needsDiscarding is false for HTTP/2, which resets only the stream, and for a body that is small or above the limit.
