@@ -31,7 +31,8 @@ func (o *Observation) oldest() time.Time { return o.At.Add(-time.Duration(o.AgeM
 
 // Stall describes a reader that has had work and made no progress for NoticeAfter.
 type Stall struct {
-	For      time.Duration
+	For time.Duration
+	// InFlight is what the workers held last, if the stall is urgent and they hold nothing at the moment.
 	InFlight int64
 	// Urgent is set if workers have held messages for UrgentAfter while others waited, and the backlog grows. The backlog
 	// alone proves nothing, because Celery's workers take every task at once and hold it until it is due.
@@ -44,9 +45,13 @@ type Tracker struct {
 	last, since Observation
 	// served is set once a worker has taken a message.
 	served bool
-	// blocked is since when, in this pause, some messages are in flight and others ready. grown is when the backlog last
+	// blocked is since when, in this pause, workers take messages and others are ready. grown is when the backlog last
 	// grew.
 	blocked, grown time.Time
+	// taken is when workers last held or took messages, and held is how many. One that fails on a message again and
+	// again holds none in between.
+	taken time.Time
+	held  int64
 }
 
 // Observe takes the next observation.
@@ -58,7 +63,10 @@ func (p *Tracker) Observe(o Observation) {
 	if progress || !p.last.hasWork() || !o.hasWork() {
 		p.since, p.blocked = o, o.At
 	}
-	if o.InFlight == 0 || o.Ready == 0 {
+	if o.InFlight > 0 || o.Delivered > p.last.Delivered {
+		p.taken, p.held = o.At, max(o.InFlight, 1)
+	}
+	if o.At.Sub(p.taken) >= NoticeAfter || o.Ready == 0 {
 		p.blocked = o.At
 	}
 	if o.Backlog > p.last.Backlog {
@@ -89,7 +97,10 @@ func (p *Tracker) Stall() (Stall, bool) {
 	if s.For < NoticeAfter {
 		return Stall{}, false
 	}
-	s.Urgent = grown && p.last.At.Sub(p.grown) < GrowthWindow && p.last.At.Sub(p.blocked) >= UrgentAfter
+	s.Urgent = grown && p.last.At.Sub(p.grown) < GrowthWindow && p.taken.Sub(p.blocked) >= UrgentAfter
+	if s.Urgent {
+		s.InFlight = p.held
+	}
 	if s.InFlight > 0 {
 		return s, grown || waiting
 	}

@@ -63,3 +63,37 @@ func TestHeldTasksAreNoGrowingBacklog(t *testing.T) {
 		}
 	}
 }
+
+// One message arrives each second, and nothing is acknowledged. The minutes are those in which the stall is urgent.
+func TestWorkersThatHoldMessagesAtTimes(t *testing.T) {
+	one := func(is bool) int64 {
+		if is {
+			return 1
+		}
+		return 0
+	}
+	for name, c := range map[string]struct {
+		at          func(second int64) (inFlight, delivered int64)
+		from, until int64
+	}{
+		"a worker keeps crashing":       {func(s int64) (int64, int64) { return one(s%26 < 23), 1 + s/26 }, 6, 30},
+		"a worker returns each message": {func(s int64) (int64, int64) { return 0, 1 + s }, 6, 30},
+		"a hung worker is stopped":      {func(s int64) (int64, int64) { return one(s < 600), 1 }, 6, 11},
+		"a worker gives up early":       {func(s int64) (int64, int64) { return one(s < 240), 1 }, 0, -1},
+		"a tool looks every 2 minutes":  {func(s int64) (int64, int64) { return 0, 1 + s/120 }, 0, -1},
+	} {
+		var p Tracker
+		for second := int64(5); second <= 1800; second += 5 {
+			o := Observation{At: time.Unix(second, 0), Backlog: 9 + second, AgeMs: 1000 * second}
+			o.InFlight, o.Delivered = c.at(second)
+			o.Ready = o.Backlog - o.InFlight
+			p.Observe(o)
+			stall, _ := p.Stall()
+			minute := second / 60
+			want := c.from <= minute && minute <= c.until
+			if second%60 == 0 && (stall.Urgent != want || want && stall.InFlight != 1) {
+				t.Errorf("%s: after %d minutes: %+v", name, minute, stall)
+			}
+		}
+	}
+}
