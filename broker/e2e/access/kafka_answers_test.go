@@ -1,11 +1,13 @@
 package access
 
 import (
+	"path/filepath"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/flotilla-log/flotilla/broker"
 	"github.com/flotilla-log/flotilla/broker/api"
 )
 
@@ -25,18 +27,23 @@ func (t *trial) wantCode(what string, got int16, want *kerr.Error) {
 
 // The expected answers are those of Kafka 4.4 with its StandardAuthorizer.
 func TestKafkaRefusalsOnTopics(test *testing.T) {
-	t := startSecured(test).newTrial(test, path{}, aLog, api.OpDelete)
+	suite := plaintextSuite{auditLog: filepath.Join(test.TempDir(), "audit.log")}
+	b := startSecured(test, func(cfg *broker.Config) { cfg.AuditLog = suite.auditLog })
+	t := b.newTrial(test, path{}, aLog, api.OpDelete)
+	t.createTopic("foreign", nil)
 	denial := t.acl(api.OpDescribe, api.ResourceTopic, t.name)
 	denial.Permission = api.Deny
 	t.grant(denial, t.acl(api.OpDescribe, api.ResourceTopic, "missing"), t.acl(api.OpCreate, api.ResourceTopic, "new"))
 
 	for topic, want := range map[string]*kerr.Error{
 		t.name: kerr.TopicAuthorizationFailed, "missing": kerr.UnknownTopicOrPartition,
+		"foreign": kerr.TopicAuthorizationFailed, "foreign-and-missing": kerr.TopicAuthorizationFailed,
 	} {
 		req := kmsg.NewPtrDeleteTopicsRequest()
 		req.Topics = []kmsg.DeleteTopicsRequestTopic{{Topic: &topic}}
 		t.wantCode("delete "+topic, ask[*kmsg.DeleteTopicsResponse](t, req).Topics[0].ErrorCode, want)
 	}
+	suite.audited(t, "REFUSED", "delete", "topic foreign")
 
 	for topic, described := range map[string]bool{"new": false, t.own + "-new": true} {
 		req := kmsg.NewPtrCreateTopicsRequest()

@@ -53,11 +53,12 @@ func (s *service) deleteTopics(_ context.Context, r *request, req *kmsg.DeleteTo
 			m, synced := s.current(ctx, []string{name})
 			before := byName(m)[name]
 			// As in Kafka, the client must be allowed to describe the topic, and may then learn that it does not exist.
-			if before.Denied {
+			// A client that may not delete it either is refused by the deletion, so that the audit log has the attempt.
+			if before.Denied && s.may(api.OpDelete, api.ResourceTopic, name) {
 				return answer(i, errTopicAuthorizationFailed, text("the client may not describe the topic"))
 			}
 			err := s.broker.DeleteTopic(ctx, api.DeleteTopicRequest{Name: name, ID: t.TopicID})
-			if before.Unknown && synced && codeOf(err, admin) == errTopicAuthorizationFailed {
+			if before.Unknown && !before.Denied && synced && codeOf(err, admin) == errTopicAuthorizationFailed {
 				err = api.Errorf(api.CodeUnknownTopicOrPartition, "topic %q does not exist", name)
 			}
 			if byID && err != nil && api.CodeOf(err) == api.CodeUnknownTopicOrPartition {
