@@ -113,7 +113,8 @@ func known(h http.Handler) http.Handler {
 func newHTTPServer(h http.Handler, l *log.Logger, profiles bool) *http.Server {
 	srv := &http.Server{
 		Handler: h, ErrorLog: l, ReadTimeout: readTimeout, ReadHeaderTimeout: readTimeout, WriteTimeout: writeTimeout,
-		IdleTimeout: 2 * time.Minute, MaxHeaderBytes: headerBytes, ConnContext: api.WithConn,
+		IdleTimeout: 2 * time.Minute, MaxHeaderBytes: headerBytes, MaxHeaderValueCount: headerBytes,
+		ConnContext: api.WithConn,
 	}
 	if profiles {
 		srv.WriteTimeout = 5 * time.Minute
