@@ -139,7 +139,8 @@ func scanRange(log positions.Log, res *record.Read, to record.Offset, maxBytes i
 		if h.Attributes.IsTransactional() {
 			return false
 		}
-		if more && h.BaseOffset == res.Next && h.Next() <= to && h.Count > 0 {
+		gapless := h.BaseOffset+record.Offset(h.Count) == h.Next()
+		if more && h.BaseOffset == res.Next && h.Next() <= to && gapless {
 			more = res.Add(bytes.Clone(batch), h.Next(), to, maxBytes)
 		}
 		return h.Next() > res.Next

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/base/positions"
 	"github.com/flotilla-log/flotilla/partition"
 	"github.com/flotilla-log/flotilla/partition/partitiontest"
 	"github.com/flotilla-log/flotilla/proto/record"
@@ -94,4 +95,20 @@ func TestExcerptsLeaveTransactionsToTheUsualReadAndExpire(t *testing.T) {
 			t.Errorf("of %d bytes, %d have not expired", kept, x.used.Load())
 		}
 	})
+}
+
+// A page has so many records, and not so many offsets.
+func TestExcerptsLeaveCompactedBatchesToTheUsualRead(t *testing.T) {
+	for removed := range record.Offset(3) {
+		thinned, _, err := record.Filter(recordtest.Batch(3, 10, recordtest.At(0, 1)), 1000,
+			func(r *record.Record) bool { return r.Offset != removed })
+		if err != nil {
+			t.Fatal(err)
+		}
+		log := fixedBatches{thinned, recordtest.Batch(2, 10, recordtest.At(3, 1))}
+		cache := positions.Cache{Budget: new(excerpts), BytesMax: partitionPositionsMax}
+		if res, ok := readRange(log, &cache, 0, 5, 1000); ok {
+			t.Errorf("without offset %d, the read ends at %d", removed, res.Next)
+		}
+	}
 }
