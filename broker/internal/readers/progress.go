@@ -48,8 +48,8 @@ type Tracker struct {
 	// blocked is since when, in this pause, workers take messages and others are ready. grown is when the backlog last
 	// grew.
 	blocked, grown time.Time
-	// taken is when workers last held or took messages, and held is how many. One that fails on a message again and
-	// again holds none in between.
+	// taken is when workers last held messages, and held is how many. One that fails on a message again and again holds
+	// none in between.
 	taken time.Time
 	held  int64
 }
@@ -63,8 +63,8 @@ func (p *Tracker) Observe(o Observation) {
 	if progress || !p.last.hasWork() || !o.hasWork() {
 		p.since, p.blocked = o, o.At
 	}
-	if o.InFlight > 0 || o.Delivered > p.last.Delivered {
-		p.taken, p.held = o.At, max(o.InFlight, 1)
+	if o.InFlight > 0 {
+		p.taken, p.held = o.At, o.InFlight
 	}
 	if o.At.Sub(p.taken) >= NoticeAfter || o.Ready == 0 {
 		p.blocked = o.At

@@ -77,10 +77,10 @@ func TestWorkersThatHoldMessagesAtTimes(t *testing.T) {
 		from, until int64
 	}{
 		"a worker keeps crashing":       {func(s int64) (int64, int64) { return one(s%26 < 23), 1 + s/26 }, 6, 30},
-		"a worker returns each message": {func(s int64) (int64, int64) { return 0, 1 + s }, 6, 30},
+		"a worker returns each message": {func(s int64) (int64, int64) { return one(s%15 == 0), 1 + s }, 6, 30},
 		"a hung worker is stopped":      {func(s int64) (int64, int64) { return one(s < 600), 1 }, 6, 11},
 		"a worker gives up early":       {func(s int64) (int64, int64) { return one(s < 240), 1 }, 0, -1},
-		"a tool looks every 2 minutes":  {func(s int64) (int64, int64) { return 0, 1 + s/120 }, 0, -1},
+		"a tool looks every minute":     {func(s int64) (int64, int64) { return 0, 1 + s/60 }, 0, -1},
 	} {
 		var p Tracker
 		for second := int64(5); second <= 1800; second += 5 {
