@@ -1,6 +1,7 @@
 package server
 
 import (
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -11,12 +12,15 @@ import (
 // discardBytesMin is the size up to which a request body fits into the buffers of the sockets.
 const discardBytesMin = 64 << 10
 
+// keepAliveBytesMax is how much of a body of unknown length is discarded before the response, to keep the connection.
+const keepAliveBytesMax = 256 << 10
+
 // DiscardingBodies reads what a handler has left of a request body. Many clients write the whole body before they
 // read, and would get a reset in place of the reason for a refusal. The limits are those of a lingering close, and
 // bytes can raise the one on size. HandleHTTP applies it to every handler.
 func (s *Server) DiscardingBodies(next http.Handler, bytes int64) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var body io.Reader = r.Body // the handler may replace it
+		body := r.Body // the handler may replace it
 		expected := watchExpected(r)
 		next.ServeHTTP(w, r)
 		left := max(bytes, lingerLimit(ConnOf(r)))
@@ -29,8 +33,13 @@ func (s *Server) DiscardingBodies(next http.Handler, bytes int64) http.Handler {
 			if w.Header().Get("Content-Length") == "" {
 				return
 			}
-			_ = control.EnableFullDuplex() // or else the flush closes the body
-			_ = control.Flush()            // on a broken connection the read fails too
+			if expected == nil && keepsAlive(w, r) {
+				more := discardBeginning(w, body)
+				if !more {
+					return
+				}
+			}
+			_ = control.Flush() // on a broken connection the read fails too
 		}
 		if conn, ok := ConnOf(r).(net.Conn); ok && expected != nil && !expected.asked.Load() {
 			// The response has preceded 100 Continue, so package http has given up the body and the connection.
@@ -43,6 +52,18 @@ func (s *Server) DiscardingBodies(next http.Handler, bytes int64) http.Handler {
 			}
 		}
 	})
+}
+
+func keepsAlive(w http.ResponseWriter, r *http.Request) bool {
+	return !r.Close && w.Header().Get("Connection") != "close"
+}
+
+// discardBeginning discards up to keepAliveBytesMax. If the body has more, the response will end the connection. A
+// flush would do the same, but would close the body, so that the rest could not be discarded.
+func discardBeginning(w http.ResponseWriter, body io.ReadCloser) (more bool) {
+	_, err := io.Copy(io.Discard, http.MaxBytesReader(w, body, keepAliveBytesMax))
+	_, more = errors.AsType[*http.MaxBytesError](err)
+	return more
 }
 
 // expectedBody is a request body that the server asks for with 100 Continue, at the first read.

@@ -27,13 +27,14 @@ func TestRefusalReachesAClientThatWritesFirst(t *testing.T) {
 	for name, c := range map[string]struct {
 		rest         string // of the request
 		discardBytes int64  // 0: the client authenticates
+		staysOpen    bool   // the whole body is known to be within the limit
 	}{
 		"authenticated":       {rest: closing + sized(size)},
 		"unauthenticated":     {rest: closing + sized(size), discardBytes: size},
 		"chunked":             {rest: closing + chunked(size)},
 		"impatient":           {rest: closing + expecting + sized(size)},
 		"waiting":             {rest: closing + expecting + fmt.Sprintf("Content-Length: %d\r\n\r\n", size)},
-		"keep-alive":          {rest: sized(size)},
+		"keep-alive":          {rest: sized(size), staysOpen: true},
 		"keep-alive, chunked": {rest: chunked(size)},
 		"impatient, chunked":  {rest: expecting + chunked(size)},
 	} {
@@ -55,6 +56,9 @@ func TestRefusalReachesAClientThatWritesFirst(t *testing.T) {
 				resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 				if err != nil || resp.StatusCode != http.StatusRequestEntityTooLarge {
 					t.Fatalf("got %v, %v", resp, err)
+				}
+				if resp.Close == c.staysOpen {
+					t.Errorf("the response ends the connection: %t", resp.Close)
 				}
 			})
 		})
