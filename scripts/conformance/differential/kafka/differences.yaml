@@ -292,7 +292,8 @@
     successor returns `COORDINATOR_LOAD_IN_PROGRESS` until it is ready.
   flotilla: >-
     The error is always `COORDINATOR_LOAD_IN_PROGRESS`. A broker that is cut off closes the connection instead, after
-    about 11 s. A consumer that assigns itself partitions at that broker waits until then.
+    about 11 s. A consumer that assigns itself partitions at that broker waits until then. In an even split, a broker
+    that still leads a partition keeps the connection, and such a consumer waits until the split ends.
   reason: >-
     A coordinator without a quorum may have stale offsets. All clients retry after this error, whereas librdkafka does
     not after `NOT_COORDINATOR`.
