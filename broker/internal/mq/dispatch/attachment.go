@@ -46,8 +46,9 @@ func (h *home) attach(l *link, f *frame) {
 	}
 	for _, s := range f.settlements {
 		claimed := a.settle(s, claim)
-		// A read-only queue stores no acknowledgement, so a lock that has gone was replaced by the mirror's state.
-		if m := a.members[s.consumer]; m != nil && claimed < len(s.tokens) && !requeues(s.verb) && h.isMirror() {
+		// A mirror stores no acknowledgement, so a lock that has gone was replaced by the state of its source. Before
+		// that, while a switchover can still be canceled, a token that cannot be claimed is stored or on its way.
+		if m := a.members[s.consumer]; m != nil && claimed < len(s.tokens) && !requeues(s.verb) && h.isFollowing() {
 			m.send(frame{kind: kindRevoked})
 		}
 		h.rewind = h.rewind || requeues(s.verb)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/flotilla-log/flotilla/broker/internal/mq"
+	"github.com/flotilla-log/flotilla/broker/metadata"
 	"github.com/flotilla-log/flotilla/broker/wake"
 )
 
@@ -73,6 +74,12 @@ func (h *home) checkLifetime() {
 func (h *home) isMirror() bool {
 	t := h.d.route.Metadata.Latest().Topic(h.queue.Topic)
 	return t != nil && t.ReadOnly()
+}
+
+// isFollowing reports whether the queue's topic is copied from another cluster, and not merely demoted.
+func (h *home) isFollowing() bool {
+	t := h.d.route.Metadata.Latest().Topic(h.queue.Topic)
+	return t != nil && t.Mirror != nil && t.Mirror.Mode == metadata.MirrorFollowing
 }
 
 // drain reports whether the queue has no dead letters left to store. Otherwise it starts to wait for that. Their target
