@@ -62,5 +62,9 @@ func (g *group) counted(settings *Settings) int {
 	if !settings.HoldMore || settings.Order || settings.pressure > WithinShare {
 		return g.openCount()
 	}
-	return g.openCount() - g.exempt(false).messages
+	exempt := g.exempt(false).messages
+	if settings.Fair { // its limit is above openMax, so only pinned locks show an exemption
+		exempt = min(exempt, max(g.held-heldCounted, 0))
+	}
+	return g.openCount() - exempt
 }

@@ -84,3 +84,39 @@ func TestHeldMessagesCauseNoPressure(t *testing.T) {
 		}
 	})
 }
+
+// A fair queue may have more than openMax messages in flight without any pinned lock.
+func TestFairQueueKeepsItsLimit(t *testing.T) {
+	settings := Settings{Queue: true, Lock: time.Hour, HoldMore: true, Fair: true}
+	withQueue(t, settings, func(t *testing.T, p *fakePartition) {
+		for range backlogMessages / 10_000 {
+			p.send(10_000)
+		}
+		inFlight := 0
+		wantLimit := func(when string) {
+			t.Helper()
+			for taken := -1; taken != 0; inFlight += taken {
+				got, err := p.service.Take(t.Context(), TakeRequest{Max: giveAtOnce, MaxBytes: 1 << 20})
+				if err != nil {
+					t.Fatal(err)
+				}
+				taken = len(got)
+			}
+			if inFlight != orderedMax {
+				t.Fatalf("%s, %d messages are in flight", when, inFlight)
+			}
+		}
+		wantLimit("without a memory limit")
+		p.fail()
+		wantLimit("after a start from a checkpoint")
+	})
+}
+
+func TestFairQueueLendsToPinnedLocks(t *testing.T) {
+	withBacklog(t, 1<<30, func(t *testing.T, p *fakePartition, _ *MemoryPool) {
+		p.alter(func(s *Settings) { s.Fair = true })
+		if held := len(p.holdAll()); held != backlogMessages {
+			t.Errorf("consumers hold %d messages", held)
+		}
+	})
+}
