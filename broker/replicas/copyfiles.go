@@ -33,6 +33,8 @@ const (
 	pieceBytes = 256 << 10
 	// copyTimeout bounds each call. It includes the wait for the rate at which replicas are built.
 	copyTimeout = 15 * time.Second
+	// listAgain is the longest pause before a leader that has not answered is asked again.
+	listAgain = 4 * time.Second
 	// memberPoll is how often a leader looks whether a new replica is a member of the group.
 	memberPoll = 50 * time.Millisecond
 )
@@ -42,6 +44,7 @@ var (
 	errCopyAgain = errors.New("the segment files must first be copied from the leader")
 	// errBeingCopied ends a pass of compaction, which would replace the files.
 	errBeingCopied = errors.New("a new replica is copying segment files")
+	errNotListed   = errors.New("the leader has not listed them")
 	errNoSource    = errors.New("no other broker is known to lead the partition")
 )
 
@@ -156,11 +159,22 @@ func (h *Replica) copyFiles() error {
 	files, err := h.listFiles(p.Leader)
 	switch {
 	case err != nil && topic.Kind != metadata.KindCoordinator && h.m.mayCondense():
-		return fmt.Errorf("%w: %w", errCopyAgain, err)
+		return notListed(err)
 	case err == nil && files.Condensed:
 		return h.copyAll(p.Leader, files, path)
 	}
 	return h.copySome(p.Leader, files, err, path)
+}
+
+func notListed(cause error) error { return fmt.Errorf("%w: %w: %w", errCopyAgain, errNotListed, cause) }
+
+// pauseAfter shortens the pause after a failed call of listFiles. A new leader wakes the replica, but nothing tells it
+// that a link works again.
+func pauseAfter(err error, pause time.Duration) time.Duration {
+	if errors.Is(err, errNotListed) && !errors.Is(err, errNoSource) {
+		return min(pause, listAgain)
+	}
+	return pause
 }
 
 func (h *Replica) listFiles(leader api.BrokerID) (raftlog.SealedFiles, error) {

@@ -267,7 +267,7 @@ func (h *Replica) run() {
 		if time.Since(h.began) > reopenMax {
 			h.pauses.Reset()
 		}
-		pause := h.pauses.NextBackOff()
+		pause := pauseAfter(err, h.pauses.NextBackOff())
 		h.tellFailure(err, pause)
 		h.setTrouble(err)
 		if errors.Is(err, errCopyAgain) {
