@@ -192,6 +192,14 @@ func (a *Account) Pressure() Pressure {
 	return own
 }
 
+// PoolBytes returns the limit of the Account's pool, or 0 if there is none.
+func (a *Account) PoolBytes() int64 {
+	if a == nil {
+		return 0
+	}
+	return a.pool.limit
+}
+
 // HasSpare reports whether a cache may use the Account: the pool is less than half full, and the tenant is under no
 // pressure.
 func (a *Account) HasSpare() bool {

@@ -16,9 +16,9 @@ import (
 )
 
 var errTooManyRanges = api.Errorf(api.CodePolicyViolation,
-	"too many gaps between acknowledged messages (%d per subscription, %d per partition, and fewer while the tenant "+
-		"is beyond its share of memory): acknowledge older ones first",
-	rangesMax, partitionRangesMax)
+	"too many gaps between acknowledged messages (%d to %d per subscription, by the broker's memory limit, %d per "+
+		"partition, and fewer while the tenant is beyond its share of memory): acknowledge older ones first",
+	rangesMin, rangesMax, partitionRangesMax)
 
 // acknowledge adds offsets to the cursor. It returns false if that would exceed the limit on ranges.
 func (s *subscription) acknowledge(r cursor.Range) bool {

@@ -24,6 +24,8 @@ const (
 	// rangesMax limits the acknowledged ranges of a subscription. They are one sorted list, which a mirror copies whole.
 	rangesMax          = 1_000_000
 	partitionRangesMax = 4_000_000
+	// Under a memory limit, a subscription's ranges may fill 1/rangesShare of their pool, but at least rangesMin.
+	rangesMin, rangesShare = 250_000, 8
 
 	// A subscription tracks up to openMax entries, and openMin if the broker's budget is used up.
 	openMin, openMax = 1000, 200_000

@@ -162,7 +162,7 @@ func (s *subscription) evict(sc *scan, nowMs int64) {
 
 func (s *subscription) nextLoad(nowMs int64) *scan {
 	if !s.shared() {
-		if s.stopsAtPage() && len(s.acked) < rangesMax {
+		if s.stopsAtPage() && len(s.acked) < s.leader.rangesLimit() {
 			return newScan(s.pages[0].Range)
 		}
 		return nil

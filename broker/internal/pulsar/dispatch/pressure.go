@@ -34,7 +34,21 @@ var allowances = [...]allowance{
 	queue.Exhausted:     {cursors: 1, ranges: 20, pages: 10, producers: 10, silent: 5, doubts: 10},
 }
 
-func (l *leader) allowance() allowance { return allowances[l.account.Pressure()] }
+func (l *leader) allowance() allowance {
+	a := allowances[l.account.Pressure()]
+	a.ranges = min(a.ranges, l.rangesLimit())
+	return a
+}
+
+// rangesLimit is how many ranges a subscription may have without pressure. It keeps a few large subscriptions from
+// putting all others of their tenant under pressure.
+func (l *leader) rangesLimit() int {
+	poolBytes := l.account.PoolBytes()
+	if poolBytes == 0 {
+		return rangesMax
+	}
+	return int(min(max(poolBytes/rangesShare/cursor.PositionBytes(1, 0), rangesMin), rangesMax))
+}
 
 // AdmitProducer refuses the new name, because forgetting one that was used recently would let its duplicates through.
 func (l *leader) AdmitProducer(names int) error {

@@ -126,3 +126,18 @@ func TestPagesUnderPressure(t *testing.T) {
 		t.Errorf("%d of %d messages were delivered", next, messages)
 	}
 }
+
+func TestGapsOfTwoReadersLeaveRoomForOthers(t *testing.T) {
+	for memoryLimit, want := range map[int64]int{512 << 20: 250_000, 1 << 30: 349_525, 3 << 30: 1_000_000} {
+		memory := queue.NewMemoryPool(memoryLimit/8, hclog.NewNullLogger())
+		l := &leader{service: &Service{}, machine: cursor.NewMachine(), account: memory.Open("t")}
+		for range 2 {
+			if got := len(newReader(t, l, 1_100_000).sub.acked); got != want {
+				t.Errorf("with %d MiB, a reader has %d ranges, want %d", memoryLimit>>20, got, want)
+			}
+		}
+		if pressure := l.account.Pressure(); pressure != queue.WithinShare {
+			t.Errorf("with %d MiB, their tenant is under pressure %d", memoryLimit>>20, pressure)
+		}
+	}
+}
