@@ -23,6 +23,8 @@ type Observation struct {
 	AgeMs int64
 	// Delivered and Finished are totals that begin anew with each leader. Both are Unknown for a Pulsar subscription.
 	Delivered, Finished int64
+	// Arrived is such a total, too. It is 0 for a subscription, whose filter may reject what arrives.
+	Arrived int64
 }
 
 func (o *Observation) hasWork() bool { return o.Ready+o.InFlight > 0 }
@@ -34,8 +36,8 @@ type Stall struct {
 	For time.Duration
 	// InFlight is what the workers held last, if the stall is urgent and they hold nothing at the moment.
 	InFlight int64
-	// Urgent is set if workers have held messages for UrgentAfter while others waited, and the backlog grows. The backlog
-	// alone proves nothing, because Celery's workers take every task at once and hold it until it is due.
+	// Urgent is set if workers have held messages for UrgentAfter while others waited, and more keep arriving. The
+	// backlog alone proves nothing, because Celery's workers take every task at once and hold it until it is due.
 	Urgent bool
 }
 
@@ -48,6 +50,8 @@ type Tracker struct {
 	// blocked is since when, in this pause, workers take messages and others are ready. grown is when the backlog last
 	// grew.
 	blocked, grown time.Time
+	// arrived is when messages last arrived. A queue with a length limit or a TTL may drop as many, and not grow.
+	arrived time.Time
 	// taken is when workers last held messages, and held is how many. One that fails on a message again and again holds
 	// none in between.
 	taken time.Time
@@ -71,6 +75,9 @@ func (p *Tracker) Observe(o Observation) {
 	}
 	if o.Backlog > p.last.Backlog {
 		p.grown = o.At
+	}
+	if o.Arrived > p.last.Arrived {
+		p.arrived = o.At
 	}
 	p.last = o
 }
@@ -97,7 +104,8 @@ func (p *Tracker) Stall() (Stall, bool) {
 	if s.For < NoticeAfter {
 		return Stall{}, false
 	}
-	s.Urgent = grown && p.last.At.Sub(p.grown) < GrowthWindow && p.taken.Sub(p.blocked) >= UrgentAfter
+	moreWork := grown && p.last.At.Sub(p.grown) < GrowthWindow || p.last.At.Sub(p.arrived) < GrowthWindow
+	s.Urgent = moreWork && p.taken.Sub(p.blocked) >= UrgentAfter
 	if s.Urgent {
 		s.InFlight = p.held
 	}

@@ -97,3 +97,17 @@ func TestWorkersThatHoldMessagesAtTimes(t *testing.T) {
 		}
 	}
 }
+
+// A worker hangs at a queue that is at its length limit, and drops a message for each one that arrives.
+func TestHungWorkerOfAFullQueue(t *testing.T) {
+	const lastArrival = 600
+	var p Tracker
+	for second := int64(5); second <= 1200; second += 5 {
+		p.Observe(Observation{At: time.Unix(second, 0), Backlog: 21, Ready: 20, InFlight: 1, AgeMs: 1000 * second,
+			Delivered: 1, Arrived: 21 + min(second, lastArrival)})
+		stall, stalled := p.Stall()
+		if stalled != (second >= 80) || stall.Urgent != (second >= 305 && second < lastArrival+180) {
+			t.Fatalf("after %d s: stalled: %t, %+v", second, stalled, stall)
+		}
+	}
+}

@@ -54,7 +54,7 @@ func concernOfStall(e readers.Entry) Concern {
 		c.What += fmt.Sprintf(", and its backlog has grown to %s.", backlog)
 		c.Next = "That is normal between the runs of a job. See its workers: "
 	case c.Urgent:
-		c.What += fmt.Sprintf(". Its workers hold %s, and its backlog has grown to %s.", held, backlog)
+		c.What += fmt.Sprintf(". Its workers last held %s. Its backlog is %s, and more keep arriving.", held, backlog)
 		c.Next = "Unless a job takes that long, read the workers' logs and restart them: "
 	default:
 		c.What += fmt.Sprintf(". Its workers hold %s, and its backlog is %s.", held, backlog)

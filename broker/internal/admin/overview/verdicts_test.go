@@ -113,7 +113,7 @@ var verdicts = []struct {
 		bursts.asGroup("records arrive in bursts"),
 		hanging.with(otherTopic).asGroup("the group has moved to another topic")}},
 	{"notice: Group g has no members", crashed.asGroup("the members have crashed"), nil},
-	{"act now: The queue q has acknowledged nothing for 5 minutes. Its workers hold 1 message, and its backlog has grown",
+	{"act now: The queue q has acknowledged nothing for 5 minutes. Its workers last held 1 message. .* keep arriving",
 		hanging.asQueue("the only worker hangs"), []situation{
 			steady.asQueue("a worker keeps up"), idle.asQueue("no messages arrive"),
 			retrying.asQueue("messages wait for their next attempt")}},

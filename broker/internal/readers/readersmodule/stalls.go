@@ -63,6 +63,8 @@ func (m *measure) observation(at time.Time) readers.Observation {
 		Delivered: m.Rates.Deliveries().Total, Finished: m.finished()}
 	if m.Cursor {
 		o.Delivered, o.Finished = readers.Unknown, readers.Unknown
+	} else if m.Name == "" {
+		o.Arrived = m.Rates.Of(rate.Published).Total
 	}
 	return o
 }
