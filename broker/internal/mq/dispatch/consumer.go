@@ -243,9 +243,7 @@ func (c *consumer) awaitStored(ctx context.Context) error {
 }
 
 func (c *consumer) flush(ctx context.Context) error {
-	var number uint64
-	c.locked(func() { number = c.settled })
-	if err := c.p.flush(ctx, number); err != nil {
+	if err := c.awaitStored(ctx); err != nil {
 		return err
 	}
 	c.p.mu.Lock()
@@ -253,7 +251,7 @@ func (c *consumer) flush(ctx context.Context) error {
 	if !c.revoked {
 		return nil
 	}
-	c.revoked = len(c.held) > 0 || c.settled > number // the next Flush reports on those
+	c.revoked = len(c.held) > 0
 	return mq.Refuse(mq.PreconditionFailed, "messages of queue '%s' were requeued before they were acknowledged",
 		c.p.queue.Name.Name)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/flotilla-log/flotilla/broker/internal/mq"
 	"github.com/flotilla-log/flotilla/broker/internal/server/pushconn"
 )
 
@@ -16,6 +17,7 @@ const settlersMax = 1024
 type epoch struct {
 	unstored int
 	lost     error // of the first send that failed without a callback
+	revoked  error // see flushSettlements
 	settlers map[*Consumer]struct{}
 	report   func(error)
 }
@@ -92,17 +94,34 @@ func (c *Conn) flushFrom(first *epoch) {
 			err := c.awaitSends(e)
 			for k := range e.settlers {
 				if _, flushed := outcomes[k]; !flushed {
-					outcomes[k] = complete(c.flushing, k.source.Flush)
+					outcomes[k] = c.flushSettlements(k)
 				}
 				err = cmp.Or(err, outcomes[k])
 			}
-			e.report(err)
+			e.report(cmp.Or(err, e.revoked))
 		}
 		c.locked(func() {
 			c.epochs = slices.Clone(c.epochs[len(group):])
 			group = c.epochs
 		})
 	}
+}
+
+// flushSettlements passes a loss of locks on to all epochs that have settlements of the consumer by then. The consumer
+// reports it only once, although it may concern those, too.
+func (c *Conn) flushSettlements(k *Consumer) error {
+	err := complete(c.flushing, k.source.Flush)
+	if mq.RefusalOf(err) != mq.PreconditionFailed {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, e := range append(slices.Clone(c.epochs), c.epoch) {
+		if _, settled := e.settlers[k]; settled {
+			e.revoked = err
+		}
+	}
+	return err
 }
 
 func (c *Conn) awaitSends(e *epoch) error {
