@@ -16,9 +16,9 @@ import (
 )
 
 var errTooManyRanges = api.Errorf(api.CodePolicyViolation,
-	"too many gaps between acknowledged messages (%d to %d per subscription, by the broker's memory limit, %d per "+
-		"partition, and fewer while the tenant is beyond its share of memory): acknowledge older ones first",
-	rangesMin, rangesMax, partitionRangesMax)
+	"too many gaps between acknowledged messages (%d to %d per subscription, by the broker's memory limit, %d times "+
+		"as many per partition, and fewer while the tenant is beyond its share of memory): acknowledge older ones first",
+	rangesMin, rangesMax, partitionFactor)
 
 // acknowledge adds offsets to the cursor. It returns false if that would exceed the limit on ranges.
 func (s *subscription) acknowledge(r cursor.Range) bool {
@@ -29,7 +29,8 @@ func (s *subscription) acknowledge(r cursor.Range) bool {
 	if r.From >= r.To {
 		return true
 	}
-	crowded := len(s.acked) >= s.leader.allowance().ranges || s.leader.machine.Ranges() >= partitionRangesMax
+	l := s.leader
+	crowded := len(s.acked) >= l.allowance().ranges || l.machine.Ranges() >= l.partitionRangesLimit()
 	if crowded && r.From > 0 && !s.acked.Touches(r) {
 		return false
 	}

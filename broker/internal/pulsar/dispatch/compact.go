@@ -139,7 +139,7 @@ func (l *leader) runCompaction(s *subscription, end record.Offset) {
 func (l *leader) compact(s *subscription, end record.Offset) error {
 	var hidden cursor.Set
 	s.locked(func() { hidden = slices.Clone(s.acked) })
-	room := int(partitionRangesMax-l.machine.Ranges()) + len(hidden)
+	room := int(l.partitionRangesLimit()-l.machine.Ranges()) + len(hidden)
 	k := &keeper{limit: max(min(keptMax, l.allowance().ranges-1, room-1), 0), latest: map[keyDigest]record.Offset{}}
 	reached, err := l.scan(k, hidden, end)
 	if err != nil {

@@ -22,8 +22,9 @@ const (
 	readersMax         = 8000   // non-durable subscriptions of a partition
 
 	// rangesMax limits the acknowledged ranges of a subscription. They are one sorted list, which a mirror copies whole.
-	rangesMax          = 1_000_000
-	partitionRangesMax = 4_000_000
+	rangesMax = 1_000_000
+	// partitionFactor gives the limit of all subscriptions of a partition.
+	partitionFactor = 4
 	// Under a memory limit, a subscription's ranges may fill 1/rangesShare of their pool, but at least rangesMin.
 	rangesMin, rangesShare = 250_000, 8
 

@@ -105,7 +105,8 @@ func (s *subscription) delayedLimit() int {
 		return 1 // with 0, a single message would count as delayed in the statistics of a subscription without consumers
 	}
 	broker := s.leader.service
-	room := min((broker.trackedLimit()/2-broker.tracked.Load())/itemBytes, partitionRangesMax/2-s.leader.machine.Ranges())
+	ranges := s.leader.partitionRangesLimit()/2 - s.leader.machine.Ranges()
+	room := min((broker.trackedLimit()/2-broker.tracked.Load())/itemBytes, ranges)
 	return min(max(s.delayed.Len()+int(room), broker.openMin()/2), broker.delayedMax, s.leader.allowance().ranges/2)
 }
 

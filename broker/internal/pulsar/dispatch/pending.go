@@ -231,7 +231,7 @@ func (s *subscription) admitPending(p cursor.Pending) error {
 		return nil
 	}
 	ranges := len(s.acked) + len(s.pending.withheld) + len(s.pending.open) + added
-	if ranges > l.allowance().ranges || l.machine.Ranges()+all+int64(added) > partitionRangesMax {
+	if ranges > l.allowance().ranges || l.machine.Ranges()+all+int64(added) > l.partitionRangesLimit() {
 		return errTooManyRanges
 	}
 	return nil

@@ -50,6 +50,8 @@ func (l *leader) rangesLimit() int {
 	return int(min(max(poolBytes/rangesShare/cursor.PositionBytes(1, 0), rangesMin), rangesMax))
 }
 
+func (l *leader) partitionRangesLimit() int64 { return partitionFactor * int64(l.rangesLimit()) }
+
 // AdmitProducer refuses the new name, because forgetting one that was used recently would let its duplicates through.
 func (l *leader) AdmitProducer(names int) error {
 	if names >= l.allowance().producers {

@@ -136,6 +136,9 @@ func TestGapsOfTwoReadersLeaveRoomForOthers(t *testing.T) {
 				t.Errorf("with %d MiB, a reader has %d ranges, want %d", memoryLimit>>20, got, want)
 			}
 		}
+		if full := cursor.PositionBytes(l.partitionRangesLimit(), 0); full > memoryLimit/8*3/4 {
+			t.Errorf("with %d MiB, the ranges of one partition may take %d bytes", memoryLimit>>20, full)
+		}
 		if pressure := l.account.Pressure(); pressure != queue.WithinShare {
 			t.Errorf("with %d MiB, their tenant is under pressure %d", memoryLimit>>20, pressure)
 		}
