@@ -267,8 +267,11 @@ func (h *Replica) run() {
 		if time.Since(h.began) > reopenMax {
 			h.pauses.Reset()
 		}
-		pause := pauseAfter(err, h.pauses.NextBackOff())
-		h.tellFailure(err, pause)
+		backoff := h.pauses.NextBackOff()
+		pause := pauseAfter(err, backoff)
+		if pause == backoff { // further attempts would only repeat the line
+			h.tellFailure(err, pause)
+		}
 		h.setTrouble(err)
 		if errors.Is(err, errCopyAgain) {
 			h.awaitUpdate(pause) // another leader may be just what it waits for
