@@ -23,7 +23,7 @@ type Observation struct {
 	AgeMs int64
 	// Delivered and Finished are totals that begin anew with each leader. Both are Unknown for a Pulsar subscription.
 	Delivered, Finished int64
-	// Arrived is such a total, too. It is 0 for a subscription, whose filter may reject what arrives.
+	// Arrived is such a total, too. It is 0 where a filter or deduplication may reject what arrives.
 	Arrived int64
 }
 

@@ -167,7 +167,7 @@ func (g *gauges) measure(ctx context.Context, attended bool) *surveyed {
 		g.findDeadLetterRoutes(ctx)
 	}
 	measures := g.survey.measure(ctx, topics, refs, question{LocalOnly: !attended, Positions: attended}).measures
-	out.stalls = g.observe(measures, time.Now())
+	out.stalls = g.observe(s, measures, time.Now())
 	if attended {
 		g.findDeaths(ctx, s, topics, measures)
 	}

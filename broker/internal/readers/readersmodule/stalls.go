@@ -39,12 +39,12 @@ type stalled struct {
 }
 
 // observe returns the stalled readers of a survey, and forgets the readers that it lacks.
-func (g *gauges) observe(measures map[ref]*measure, at time.Time) (found []stalled) {
+func (g *gauges) observe(s *metadata.State, measures map[ref]*measure, at time.Time) (found []stalled) {
 	followed := make(map[ref]*readers.Tracker, len(measures))
 	for r, m := range measures {
 		progress := cmp.Or(g.progress[r], new(readers.Tracker))
 		followed[r] = progress
-		progress.Observe(m.observation(at))
+		progress.Observe(m.observation(s, at))
 		if stall, ok := progress.Stall(); ok {
 			found = append(found, stalled{r, stall, m.Backlog})
 		}
@@ -58,12 +58,12 @@ func (m *measure) finished() int64 {
 	return m.Rates.Of(rate.Acknowledged, rate.DeliveredNoAck, rate.GotNoAck).Total
 }
 
-func (m *measure) observation(at time.Time) readers.Observation {
+func (m *measure) observation(s *metadata.State, at time.Time) readers.Observation {
 	o := readers.Observation{At: at, Backlog: m.Backlog, Ready: m.Ready, InFlight: m.InFlight, AgeMs: m.AgeMs,
 		Delivered: m.Rates.Deliveries().Total, Finished: m.finished()}
 	if m.Cursor {
 		o.Delivered, o.Finished = readers.Unknown, readers.Unknown
-	} else if m.Name == "" {
+	} else if m.Name == "" && s.TopicConfig(s.Topic(m.Topic), api.NoBroker).Queue.Dedup == 0 {
 		o.Arrived = m.Rates.Of(rate.Published).Total
 	}
 	return o
