@@ -62,7 +62,7 @@ func (m *wireMeta) encode() ([]byte, error) {
 	if m.Bootstrap.Expect > 0 {
 		b = appendField(b, tagExpect, binary.AppendUvarint(nil, uint64(m.Bootstrap.Expect)))
 	}
-	if m.Levels != (feature.Range{}) {
+	if m.Levels != (feature.Range{}) || m.Level != 0 {
 		var levels []byte
 		for _, l := range []feature.Level{m.Levels.Oldest, m.Levels.Newest, m.Level} {
 			levels = binary.AppendUvarint(levels, uint64(l))
