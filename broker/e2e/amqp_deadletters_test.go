@@ -50,6 +50,29 @@ func TestAMQPDeadLettersOutliveTheirQueue(t *testing.T) {
 	}
 }
 
+// The dead letters fill several batches, and their target gets room between two of them.
+func TestAMQPDeadLettersWaitInOrder(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{AMQP: true})
+	p, other := dialConfirming(t, c, 1), dialConfirming(t, c, 1)
+	for name, arguments := range map[string]amqp.Table{
+		"q":      {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "q-dead"},
+		"q-dead": {"x-max-length": 2, "x-overflow": "reject-publish"},
+	} {
+		_, err := p.QueueDeclare(name, true, false, false, false, arguments)
+		p.ok(err)
+	}
+	deliveries, err := p.Consume("q", "", false, false, false, false, nil)
+	p.ok(err)
+	bodies := strings.Fields("a b c d e f g h i j k l m n o p q r s t u v w x y z")
+	for _, body := range bodies {
+		p.send("q", "+", body+strings.Repeat(" ", 100<<10))
+		<-deliveries
+	}
+	p.ok(p.Nack(0, true, false))
+	other.expect("q-dead", bodies...)
+}
+
 func TestAMQPRequeueDoesNotExpireTheNextMessage(t *testing.T) {
 	t.Parallel()
 	c := brokertest.Start(t, brokertest.Options{AMQP: true})

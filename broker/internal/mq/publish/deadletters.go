@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -27,6 +28,7 @@ type letter struct {
 	index   int  // among the caller's messages
 	due     bool // it is a scheduled message that has become due
 
+	waits     bool // it is sent again if its queue is full
 	overLimit bool // see progress.interrupt
 	// move is set if this is its message's only copy. An interruption can then withdraw it without causing a repeat.
 	move *moves.Move
@@ -83,6 +85,9 @@ func (s *Service) DeadLetter(
 	letters, outcomes, err := s.routeDead(ctx, from, reason, messages)
 	if err != nil {
 		return err
+	}
+	for i := range letters {
+		letters[i].waits = insist
 	}
 	allowWithdrawal(letters, len(messages), &move)
 	p := newProgress(move, outcomes, keep)
@@ -273,6 +278,8 @@ type collector struct {
 	errs    []error
 	count   atomic.Int64
 	done    chan struct{}
+
+	refusals sync.Map // the error of each *outbox whose queue was full: see waitingorder.go
 }
 
 // interrupted reports whether an entry is a moved message that should stay in its source.

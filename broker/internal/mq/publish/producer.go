@@ -70,6 +70,11 @@ func (p *producer) fill() {
 		if entries == nil {
 			return
 		}
+		entries = p.keepOrder(entries)
+		if len(entries) == 0 {
+			p.notePassed()
+			continue
+		}
 		sequence := p.numbers.Sequence()
 		for _, b := range p.batches {
 			sequence = record.AddSequence(sequence, int32(len(b.entries)))
@@ -233,6 +238,7 @@ func (p *producer) refuse(b *batch, indexes []int) {
 	if q.Settings.Overflow == mq.RejectPublishDeadLetter {
 		p.s.overflow(p.o, q, refused, full)
 	} else {
+		p.noteRefusal(refused, full)
 		p.s.finish(p.o, refused, full)
 	}
 }
