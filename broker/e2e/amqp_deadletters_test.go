@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -50,27 +51,37 @@ func TestAMQPDeadLettersOutliveTheirQueue(t *testing.T) {
 	}
 }
 
-// The dead letters fill several batches, and their target gets room between two of them.
+// The dead letters have the names a, b, c and so on, and are rejected at once.
 func TestAMQPDeadLettersWaitInOrder(t *testing.T) {
 	t.Parallel()
 	c := brokertest.Start(t, brokertest.Options{AMQP: true})
-	p, other := dialConfirming(t, c, 1), dialConfirming(t, c, 1)
-	for name, arguments := range map[string]amqp.Table{
-		"q":      {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "q-dead"},
-		"q-dead": {"x-max-length": 2, "x-overflow": "reject-publish"},
+	for q, test := range map[string]struct {
+		limit string
+		value int
+		sizes []int
+		want  string
+	}{
+		"several-batches": {"x-max-length", 2, slices.Repeat([]int{100 << 10}, 16), "a b c d e f g h i j k l m n o p"},
+		"smaller-ones":    {"x-max-length-bytes", 10_000, []int{6000, 6000, 1000, 1000}, "a b c d"},
+		"one-never-fits":  {"x-max-length-bytes", 500_000, []int{600_000, 1000, 1000}, "b c"},
 	} {
-		_, err := p.QueueDeclare(name, true, false, false, false, arguments)
+		p, other := dialConfirming(t, c, 1), dialConfirming(t, c, 1)
+		for name, arguments := range map[string]amqp.Table{
+			q:           {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": q + "-dead"},
+			q + "-dead": {test.limit: test.value, "x-overflow": "reject-publish"},
+		} {
+			_, err := p.QueueDeclare(name, true, false, false, false, arguments)
+			p.ok(err)
+		}
+		deliveries, err := p.Consume(q, "", false, false, false, false, nil)
 		p.ok(err)
+		for i, size := range test.sizes {
+			p.send(q, "+", string(rune('a'+i))+strings.Repeat(" ", size-1))
+			<-deliveries
+		}
+		p.ok(p.Nack(0, true, false))
+		other.expect(q+"-dead", strings.Fields(test.want)...)
 	}
-	deliveries, err := p.Consume("q", "", false, false, false, false, nil)
-	p.ok(err)
-	bodies := strings.Fields("a b c d e f g h i j k l m n o p q r s t u v w x y z")
-	for _, body := range bodies {
-		p.send("q", "+", body+strings.Repeat(" ", 100<<10))
-		<-deliveries
-	}
-	p.ok(p.Nack(0, true, false))
-	other.expect("q-dead", bodies...)
 }
 
 func TestAMQPRequeueDoesNotExpireTheNextMessage(t *testing.T) {

@@ -220,25 +220,28 @@ func (p *producer) renumber() {
 
 // refuse fails the entries of the first batch that are beyond the queue's length limit. The indexes ascend.
 func (p *producer) refuse(b *batch, indexes []int) {
+	q := b.entries[len(b.entries)-1].Queue
+	full := mq.Refuse(mq.Full, "queue '%s' in vhost '%s' is at its length limit", q.Name.Name, q.Name.VHost)
 	var kept, refused []entry
 	for i, e := range b.entries {
-		if _, found := slices.BinarySearch(indexes, i); found {
+		_, beyond := slices.BinarySearch(indexes, i)
+		if beyond {
+			p.noteRefusal(e, q, full)
+		}
+		if beyond || p.earlierRefusal(e) != nil {
 			refused = append(refused, e)
 		} else {
 			kept = append(kept, e)
 		}
 	}
-	q := b.entries[len(b.entries)-1].Queue
 	clear(b.entries)
 	if b.entries = kept; len(kept) == 0 {
 		p.pop(nil)
 	}
 	p.renumber()
-	full := mq.Refuse(mq.Full, "queue '%s' in vhost '%s' is at its length limit", q.Name.Name, q.Name.VHost)
 	if q.Settings.Overflow == mq.RejectPublishDeadLetter {
 		p.s.overflow(p.o, q, refused, full)
 	} else {
-		p.noteRefusal(refused, full)
 		p.s.finish(p.o, refused, full)
 	}
 }
