@@ -18,12 +18,8 @@ import (
 	"github.com/flotilla-log/flotilla/broker/wake"
 )
 
-const (
-	// fullPause is how long dead letters wait before they try a queue again that has not taken them.
-	fullPause = 250 * time.Millisecond
-	// drainingPause replaces it when some of them were taken, and then doubles up to fullPause.
-	drainingPause = fullPause / 8
-)
+// fullPause is how long dead letters wait before they try a queue again that has not taken them.
+const fullPause = 250 * time.Millisecond
 
 // letter is the copy of a dead letter for one queue.
 type letter struct {
@@ -98,7 +94,6 @@ func (s *Service) DeadLetter(
 	var refusal readOnlyRefusal
 	began := time.Now()
 	defer s.releases.Delete(&began)
-	pause := fullPause
 	for len(letters) > 0 {
 		c := s.sendLetters(ctx, letters)
 		if letters[0].due {
@@ -141,11 +136,7 @@ func (s *Service) DeadLetter(
 			break
 		}
 		p.report(again)
-		pause = min(2*pause, fullPause)
-		if len(again) < len(letters) {
-			pause = drainingPause
-		}
-		if !wake.Pause(ctx, pause) {
+		if !wake.Pause(ctx, fullPause) {
 			return ctx.Err()
 		}
 		letters = again
