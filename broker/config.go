@@ -359,6 +359,8 @@ type Seams struct {
 	Clock func() time.Time
 	// ClocksWait bounds the wait for other brokers to tell their clocks; 0: a second.
 	ClocksWait time.Duration
+	// SyncWait bounds the wait for current metadata before a request, and at other brokers after a change; 0: seconds.
+	SyncWait time.Duration
 	// Now is the time that the broker goes by; nil: that of Clock, or of most brokers if they disagree with it.
 	Now func() time.Time
 	// QueueOpenMax is how many messages of a queue may be in memory, in each partition; 0: 100,000.

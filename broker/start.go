@@ -267,7 +267,8 @@ func (b *Broker) openMetadata(context.Context) error {
 		Replicas: func() *replicas.Manager { return b.replicas },
 		Self:     b.self, Alive: b.isAlive, Synced: b.gate.IsOpen, Stopping: b.stopping.Load, Go: b.wg.Go, Context: b.ctx,
 		CallTimeout: t.CallTimeout, AppendTimeout: t.AppendTimeout, LeaderWait: t.LeaderWait,
-		Unavailable: b.endsLeases, Closed: b.isClosed, LinkFailed: b.linkFailed, ToldLeader: b.toldLeader,
+		SyncWait: b.cfg.Seams.SyncWait, Unavailable: b.endsLeases, Closed: b.isClosed, LinkFailed: b.linkFailed,
+		ToldLeader: b.toldLeader,
 	})
 	b.closers = append(b.closers, b.closeMetadata, b.route.Close)
 	return nil

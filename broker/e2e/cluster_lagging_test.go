@@ -2,7 +2,7 @@ package e2e
 
 import (
 	"context"
-	"errors"
+	"regexp"
 	"slices"
 	"sync"
 	"testing"
@@ -16,7 +16,7 @@ import (
 	"github.com/flotilla-log/flotilla/proto/record"
 )
 
-// lag holds back the metadata of one broker. That broker stores a command only when somebody has asked for current
+// lag holds back the metadata of one broker. That broker stores a change only when somebody has asked for current
 // metadata since, which puts a barrier into the log.
 type lag struct {
 	mu      sync.Mutex
@@ -41,6 +41,12 @@ type laggingLog struct {
 
 func (s laggingLog) Close() error { return nil }
 
+// changeKinds are those of the commands that the test's calls make. No barrier follows the brokers' own commands, so
+// holding one of those would also keep the broker from learning that the change before it is committed.
+var changeKinds = regexp.MustCompile(`"kind":"((alter|create|delete|grow)-topic|alter-group|alter-quotas)"`)
+
+func isChange(e *raft.Log) bool { return e.Type == raft.LogCommand && changeKinds.Match(e.Data) }
+
 func (s laggingLog) StoreLogs(logs []*raft.Log) error {
 	l := s.lag
 	l.mu.Lock()
@@ -50,7 +56,7 @@ func (s laggingLog) StoreLogs(logs []*raft.Log) error {
 			l.changed.Broadcast()
 		}
 	}
-	first := slices.IndexFunc(logs, func(e *raft.Log) bool { return e.Type == raft.LogCommand })
+	first := slices.IndexFunc(logs, isChange)
 	for first >= 0 && l.of == s.id && l.barrier < logs[first].Index {
 		l.changed.Wait()
 	}
@@ -227,6 +233,7 @@ func TestChangesCountAtAllBrokers(t *testing.T) {
 	c := brokertest.Start(t, brokertest.Options{Tune: func(cfg *broker.Config) {
 		cfg.Seams.MetadataStores = &metadata.Stores{Log: laggingLog{raft.NewInmemStore(), l, cfg.ID},
 			Snapshots: raft.NewInmemSnapshotStore()}
+		cfg.Seams.SyncWait = brokertest.Patience
 	}})
 	ctx, cancel := c.Context()
 	defer cancel()
@@ -235,13 +242,6 @@ func TestChangesCountAtAllBrokers(t *testing.T) {
 		t.Fatal(err)
 	}
 	ahead, behind := quorum.Leader, quorum.Leader%3+1
-	// A command of the controller after a barrier would hold the lagging broker back until the change stops waiting.
-	c.Eventually("the end of the first rebalance", func() error {
-		if inside(c.Broker(ahead)).Route.Metadata.Latest().Rebalance {
-			return errors.New("it is still requested")
-		}
-		return nil
-	})
 	for name, run := range changesInTurn {
 		t.Run(name, func(t *testing.T) {
 			defer l.set(api.NoBroker)

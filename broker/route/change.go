@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -89,7 +90,7 @@ func (r *Router) awaitTurn(ctx context.Context) bool {
 
 // awaitAll waits until all brokers know of what is committed, but not for long.
 func (r *Router) awaitAll(ctx context.Context) {
-	wait := othersWait
+	wait := cmp.Or(r.SyncWait, othersWait)
 	if deadline, ok := ctx.Deadline(); ok {
 		wait = min(wait, time.Until(deadline)/2) // the client is to hear that its change is made
 	}

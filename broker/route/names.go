@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -20,7 +21,7 @@ const currentWait = 30 * time.Second
 // Sync brings this broker's metadata up to date with what was committed when it was called. It returns false if that
 // took longer than syncWait. Then nobody knows whether a topic that is missing here exists.
 func (r *Router) Sync(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, syncWait)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(r.SyncWait, syncWait))
 	defer cancel()
 	_, err := r.syncs.Do(ctx)
 	return err == nil

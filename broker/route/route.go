@@ -10,6 +10,7 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,6 +53,7 @@ type Config struct {
 	CallTimeout   time.Duration // of a call to another broker
 	AppendTimeout time.Duration // of requests that write, if they have no end of their own
 	LeaderWait    time.Duration // how long a request waits for an election
+	SyncWait      time.Duration // replaces syncWait and othersWait, unless it is 0
 	// Panics recovers and reports panics. It may be nil.
 	Panics *panics.Reporter
 	// Unavailable says that a sick broker serves at most the partitions that it leads, and Closed that it serves
@@ -78,9 +80,10 @@ type Router struct {
 // New returns a Router, which is to be closed.
 func New(cfg Config) *Router {
 	sync := func(ctx context.Context) (struct{}, error) { return struct{}{}, cfg.Metadata.Sync(ctx) }
-	r := &Router{Config: cfg, syncs: rounds.New(syncWait, sync), changing: make(chan struct{}, 1)}
+	r := &Router{Config: cfg, changing: make(chan struct{}, 1)}
+	r.syncs = rounds.New(cmp.Or(cfg.SyncWait, syncWait), sync)
 	r.Notify()
-	r.allSyncs = rounds.New(othersWait, r.syncAll)
+	r.allSyncs = rounds.New(cmp.Or(cfg.SyncWait, othersWait), r.syncAll)
 	return r
 }
 
