@@ -192,7 +192,7 @@ func startWithStore(t *testing.T, file, name string, prepare func(*broker.Config
 		keyFile = secretsKeyFile(t)
 	}
 	age := time.Since(m.Written)
-	return brokertest.Start(t, brokertest.Options{Brokers: 1, AMQP: true, Tune: func(cfg *broker.Config) {
+	c := brokertest.Start(t, brokertest.Options{Brokers: 1, AMQP: true, Tune: func(cfg *broker.Config) {
 		cfg.ObjectStore, cfg.Seams.OwnerEvery = store, 200*time.Millisecond
 		cfg.SQSAddr, cfg.PubSubAddr = "127.0.0.1:0", "127.0.0.1:0"
 		for _, protocol := range laterProtocols {
@@ -205,4 +205,17 @@ func startWithStore(t *testing.T, file, name string, prepare func(*broker.Config
 			prepare(cfg)
 		}
 	}})
+	awaitElections(c)
+	return c
+}
+
+// awaitElections waits until the only broker leads the partitions of all topics. Its status does not show that, because
+// the metadata still names the leaders from before the stop. The checks, unlike clients, send each request only once.
+func awaitElections(c *brokertest.Cluster) {
+	c.T.Helper()
+	for _, topic := range c.Broker(1).Metadata(nil).Topics {
+		for _, p := range topic.Partitions {
+			c.Leader(topic.Name, p.Partition)
+		}
+	}
 }
