@@ -576,6 +576,13 @@
   flotilla: They have them.
   reason: The counts are stored with the first assignment.
 
+- id: streams-endpoint
+  page: kafka.md
+  subject: A Streams member with `application.server` joins while its source topics are missing or unequally partitioned
+  real: The heartbeat gets `UNKNOWN_SERVER_ERROR`.
+  flotilla: The member joins, and the status in the response names the fault.
+  reason: Kafka answers a member without that setting in the same way.
+
 - id: static-leader
   page: kafka.md
   subject: A static leader returns with JoinGroup before version 9

@@ -49,6 +49,9 @@ func explain(d harness.Difference) string {
 	case step.Verb == "describe-streams" &&
 		partitionCount.ReplaceAllString(want, "") == partitionCount.ReplaceAllString(got, "") && len(want) < len(got):
 		return "streams-topology"
+	case step.Verb == "streams-beat" && step.Bool("endpoint") && want == "ErrorCode=UNKNOWN_SERVER_ERROR" &&
+		slices.Contains(d.Got, "status 2"): // INCORRECTLY_PARTITIONED_TOPICS
+		return "streams-endpoint"
 	case step.Verb == "join" && step.Option("instance") != "" && step.Int("Version", 9) < 9 &&
 		leaderID.ReplaceAllString(want, "") == got:
 		return "static-leader"
