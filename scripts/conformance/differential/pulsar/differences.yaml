@@ -154,6 +154,13 @@
   flotilla: All partitions are reset.
   reason: Tools written for Flotilla may send the request, and these two IDs mean the same in each partition.
 
+- id: partial-subscription
+  page: pulsar-admin.md
+  subject: Resetting a subscription that only some partitions of a topic have
+  real: The status is 404.
+  flotilla: Those partitions are reset, and the status is 204.
+  reason: A subscription counts as missing only if every partition lacks it, so that an interrupted change can be repeated.
+
 - id: server-errors
   page: pulsar-admin.md
   subject: >-

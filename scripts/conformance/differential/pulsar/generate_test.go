@@ -106,6 +106,7 @@ type generator struct {
 	messages      []string
 	durable       map[string]bool // the subscriptions that certainly exist
 	deduplication bool
+	resetInBatch  bool // which Pulsar keeps as acknowledged batch indexes
 }
 
 type plannedProducer struct {
@@ -327,6 +328,7 @@ func (g *generator) moveCursor() {
 	default:
 		to := g.position()
 		excluded := g.oneIn(3) && to != "latest" // reset-past-latest
+		g.resetInBatch = g.resetInBatch || g.batches && slices.Contains(g.messages, to)
 		g.step("cursor", "reset", g.topic, subscription, to, when(excluded, "excluded=true"), g.broker())
 	}
 }
@@ -358,7 +360,7 @@ func (g *generator) unsubscribe() {
 
 func (g *generator) unload() {
 	alone := g.alone(g.subscriptions[0]) && g.alone(g.subscriptions[1]) && g.alone("volatile")
-	if !g.indexAcks && alone { // index-acks-stored
+	if !g.indexAcks && !g.resetInBatch && alone { // index-acks-stored
 		g.step("topic", "PUT", g.topic+"/unload", g.broker())
 	}
 }
@@ -367,7 +369,8 @@ func (g *generator) inspect() {
 	switch subscription := g.pick(g.subscriptions...); {
 	case g.oneIn(5) && len(g.consumers) > 0:
 		g.step("last", harness.Pick(g.random, g.consumers...).label)
-	case g.oneIn(2) && !g.hasChunks && g.encryption == "": // server-errors
+	case g.oneIn(2) && !g.hasChunks && g.encryption == "" && // server-errors
+		(g.partitions == 0 || g.durable[subscription]): // partial-subscription
 		g.step("peek", g.part(), subscription, fmt.Sprint(1+g.random.IntN(3)), g.broker())
 	case g.batches: // counting-batches
 		g.step("get", "topic", g.topic+"/subscriptions", g.broker())
