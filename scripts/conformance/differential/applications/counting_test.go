@@ -77,6 +77,7 @@ func TestWorseThanKafka(t *testing.T) {
 		{operation: "restart-all", crashes: 1, wait: 70 * time.Second},
 		{operation: "restart-all", client: "kafka-python-3", wait: 70 * time.Second},
 		{operation: "add-partitions", lost: 1},
+		{operation: "reassign", client: "kafka-python-2"},
 		{operation: "kill-leader", client: "other", lost: 1},
 	}
 	for _, c := range []struct {
@@ -92,6 +93,9 @@ func TestWorseThanKafka(t *testing.T) {
 		{result{operation: "kill-leader", client: "other", duplicates: 1}, nil},
 		{result{operation: "restart-all", client: "kafka-python-3", wait: 90 * time.Second}, nil},
 		{result{operation: "kill-leader", wait: 90 * time.Second}, []string{"wait: 90.0 s, and 70.0 s on Kafka"}},
+		{result{operation: "reassign", client: "kafka-python-2", reread: 2}, nil},
+		{result{operation: "reassign", client: "kafka-python-2", reread: 3}, []string{"reread: 3, and none on Kafka"}},
+		{result{operation: "add-partitions", reread: 1}, []string{"reread: 1, and none on Kafka"}},
 		{result{operation: "reassign"}, []string{"Kafka has no recorded result"}},
 	} {
 		if worse := c.worseThan(kafka); !slices.Equal(worse, c.want) {

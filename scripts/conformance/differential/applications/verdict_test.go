@@ -56,8 +56,8 @@ func (r result) tolerates(name string, kafka result) bool {
 			r.operation == "recreate-topic" && r.client == "kafka-python-3"
 	case "duplicates": // with acks=1, Kafka loses the record that a client repeats here
 		return kafka.lost > 0 && r.movesLeaders()
-	case "reread":
-		return r.operation == "recreate-topic"
+	case "reread": // kafka-python 2 can send one fetch twice, and a response has one or two records here
+		return r.operation == "recreate-topic" || r.client == "kafka-python-2" && r.reread <= 2
 	case "reordered": // librdkafka's default producer is not idempotent, and the new partitions refuse its first batches
 		return r.operation == "recreate-topic" && strings.HasPrefix(r.client, "confluent-")
 	case "wait":
