@@ -4,8 +4,6 @@ import (
 	"context"
 	"time"
 
-	pb "cloud.google.com/go/pubsub/v2/apiv1/pubsubpb"
-
 	"github.com/flotilla-log/flotilla/broker/internal/server"
 	"github.com/flotilla-log/flotilla/broker/internal/server/delivery"
 )
@@ -23,12 +21,12 @@ const (
 
 func isLarge(m delivery.Unsettled) bool { return m.Bytes() > largeBytes }
 
-// awaitLarge waits until the client has responded to the first large message of the stream, if sent has that message.
-func (p *pullStream) awaitLarge(ctx context.Context, window *delivery.Window[ackKey], sent *pb.StreamingPullResponse) {
-	if p.sentLarge || len(sent.GetReceivedMessages()) != 1 {
+// awaitLarge waits until the client has responded to the first large message of the stream, if ackID names that message.
+func (p *pullStream) awaitLarge(ctx context.Context, window *delivery.Window[ackKey], ackID string) {
+	if p.sentLarge {
 		return
 	}
-	m := window.Get(ackKey{p.tenant, p.src.Subscription, sent.GetReceivedMessages()[0].GetAckId()})
+	m := window.Get(ackKey{p.tenant, p.src.Subscription, ackID})
 	if p.sentLarge = isLarge(m); !p.sentLarge {
 		return
 	}

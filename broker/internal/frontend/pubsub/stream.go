@@ -78,9 +78,14 @@ func (s *subscriber) StreamingPull(stream pb.Subscriber_StreamingPullServer) err
 		Broker: p.b, Memory: grpcdoor.Responses[*pb.StreamingPullResponse]{Unsent: s.unsent},
 		Request: func() (api.ReceiveRequest, error) { return p.request(ctx) }, Encode: p.encode,
 	}.Push(ctx, window, func(resp *pb.StreamingPullResponse) error {
+		sent := resp.GetReceivedMessages()
+		var alone string // the acknowledgement ID of a single message
+		if len(sent) == 1 {
+			alone = sent[0].GetAckId()
+		}
 		err := p.answer(resp)
-		if err == nil {
-			p.awaitLarge(ctx, window, resp)
+		if err == nil && alone != "" {
+			p.awaitLarge(ctx, window, alone)
 		}
 		return err
 	})

@@ -10,6 +10,7 @@ package delivery
 
 import (
 	"context"
+	"slices"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
@@ -74,6 +75,7 @@ func (c Consumer[R]) Push(ctx context.Context, credit Credit, send func(R) error
 			continue
 		}
 		credit.Spend(messages) // first, because the client may settle them before send returns
+		messages = withoutContents(messages)
 		if err := send(response); err != nil {
 			credit.refund(messages)
 			api.ReturnMessages(ctx, c.Broker, req.QueueRef, messages)
@@ -81,6 +83,16 @@ func (c Consumer[R]) Push(ctx context.Context, credit Credit, send func(R) error
 		}
 	}
 	return ctx.Err()
+}
+
+// withoutContents copies what is needed to return messages. Memory counts only the response while a client is slow.
+func withoutContents(messages []api.Delivery) []api.Delivery {
+	messages = slices.Clone(messages)
+	for i := range messages {
+		m := &messages[i]
+		m.Key, m.Value, m.Headers = nil, nil, nil
+	}
+	return messages
 }
 
 // receive returns a response whose memory is reserved. If the response does not fit, its messages go back to the queue,

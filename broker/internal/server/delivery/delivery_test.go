@@ -6,10 +6,12 @@ import (
 	"io"
 	"math"
 	"math/rand/v2"
+	"runtime"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/base/memlimit"
@@ -246,5 +248,28 @@ func TestOnlyStreamsShrinkBesideManyReceives(t *testing.T) {
 	credit.Grant(1)
 	if err := c.Push(t.Context(), credit, func(int) error { return io.EOF }); err != io.EOF || q.allowed >= receiveBytes {
 		t.Errorf("a stream has read %d bytes: %v", q.allowed, err)
+	}
+}
+
+// Memory counts the response, so nothing else may keep the contents of its messages while the client is slow.
+func TestWaitingSendKeepsNoContents(t *testing.T) {
+	q, credit := &endless{}, NewGrants()
+	credit.Grant(1)
+	var value weak.Pointer[byte]
+	c := q.consumer()
+	c.Encode = func(list []api.Delivery) int {
+		list[0].Value = make([]byte, 1<<20)
+		value = weak.Make(&list[0].Value[0])
+		return len(list)
+	}
+	_ = c.Push(t.Context(), credit, func(int) error {
+		runtime.GC()
+		if value.Value() != nil {
+			t.Error("the message is still in memory")
+		}
+		return errors.New("the client has left")
+	})
+	if returned := q.settled[api.SettleReturn]; returned != 1 {
+		t.Errorf("%d messages were returned, want 1", returned)
 	}
 }

@@ -30,9 +30,11 @@ func encode(response any) ([]byte, error) {
 }
 
 // Reserve counts a response until it is sent, which must happen next. It returns false if the response does not fit.
+// Sending empties a proto.Message. Only its encoding is counted, and gRPC keeps both while it waits for the client.
 func (r Responses[R]) Reserve(ctx context.Context, response R) bool {
 	held := r.Unsent.Take(ctx, encodedSize(response))
 	if held != nil {
+		held.resets = true
 		r.Unsent.Send(response, held)
 	}
 	return held != nil

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/peer"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/flotilla-log/flotilla/broker/internal/base/buggify"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
@@ -58,6 +59,11 @@ type Holding struct {
 	remote net.Addr // who is to take it
 	// stopEviction is nil until the response is ready. It is a pointer so that Holding stays comparable.
 	stopEviction *func()
+	// turnOf is the call for which Await has reserved the room, until that call takes it. A call refers to all responses
+	// of its connection, so the timer of the turn must not keep it in memory for longer.
+	turnOf *callKey
+	// resets says that the response is emptied once it is encoded.
+	resets bool
 }
 
 // NewUnsent makes an Unsent for so many bytes.
@@ -133,6 +139,9 @@ func (u *Unsent) marshal(v any) (_ mem.BufferSlice, ok bool, _ error) {
 		return nil, false, nil
 	}
 	b, err := encode(v)
+	if m, ok := v.(proto.Message); ok && h.(*Holding).resets {
+		proto.Reset(m)
+	}
 	if err != nil || mem.IsBelowBufferPoolingThreshold(len(b)) { // gRPC does not count references to small buffers
 		h.(*Holding).Release()
 		return mem.BufferSlice{mem.SliceBuffer(b)}, true, err
@@ -192,6 +201,7 @@ func (u *Unsent) useTurn(ctx context.Context, bytes int64) *Holding {
 	h := turn.(*Holding)
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	h.turnOf = nil
 	if h.share.Clamp(bytes) > 2*h.bytes {
 		u.letGo(h)
 		return nil
@@ -303,15 +313,24 @@ func (u *Unsent) Await(ctx context.Context, bytes int64) error {
 		return err
 	}
 	call, h := callOf(ctx), u.hold(ctx, share, bytes)
+	h.turnOf = &call
 	earlier, unused := u.turns.Swap(call, h)
 	if unused {
 		earlier.(*Holding).Release()
 	}
-	time.AfterFunc(turnTime, func() {
-		unused := u.turns.CompareAndDelete(call, h)
-		if unused {
-			h.Release()
-		}
-	})
+	time.AfterFunc(turnTime, h.endTurn)
 	return nil
+}
+
+// endTurn releases the room that Await has reserved, unless its call has taken it.
+func (h *Holding) endTurn() {
+	h.u.mu.Lock()
+	defer h.u.mu.Unlock()
+	if h.turnOf == nil {
+		return
+	}
+	unused := h.u.turns.CompareAndDelete(*h.turnOf, h)
+	if unused {
+		h.u.letGo(h)
+	}
 }
