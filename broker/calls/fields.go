@@ -99,6 +99,14 @@ func Bytes(f *Fields, v *[]byte) {
 	})
 }
 
+// CopiedBytes is Bytes for a value that is kept for longer than the rest of the message.
+func CopiedBytes(f *Fields, v *[]byte) {
+	Bytes(f, v)
+	if f.decoding {
+		*v = slices.Clone(*v)
+	}
+}
+
 // Part is a type of several fields within a message.
 func Part[T any](f *Fields, v *T, fields func(*Fields, *T)) {
 	field(f, v, putPart(fields), getPart(f, fields))

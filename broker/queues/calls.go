@@ -45,7 +45,7 @@ func receiveFields(f *calls.Fields, r *api.ReceiveRequest) {
 }
 
 func deliveryFields(f *calls.Fields, d *api.Delivery) {
-	calls.Bytes(f, (*[]byte)(&d.Token))
+	calls.CopiedBytes(f, (*[]byte)(&d.Token)) // a stream keeps it until the message is settled
 	calls.Int(f, &d.Partition)
 	calls.Int(f, &d.Offset)
 	calls.Int(f, &d.Timestamp)
