@@ -37,6 +37,7 @@ type crowd struct {
 	readBytes int
 
 	began   time.Time
+	asking  context.Context // ends when all readers have asked for messages
 	points  []*stallPoint
 	sockets sync.Map
 	ended   atomic.Int64
@@ -78,6 +79,9 @@ func (c *crowd) prepare(ctx context.Context) error {
 // end with ctx.
 func (c *crowd) stall(ctx context.Context, brokers int) error {
 	c.began = time.Now()
+	asking, allAsked := context.WithCancel(ctx)
+	defer allAsked()
+	c.asking = asking
 	bodies := newBodies(c.perSend(), c.size)
 	for i := range c.clients {
 		c.start(ctx, i%brokers, bodies)
@@ -88,6 +92,7 @@ func (c *crowd) stall(ctx context.Context, brokers int) error {
 	if err := eventually(ctx, c.checkAsked); err != nil {
 		return err
 	}
+	allAsked()
 	if !c.path.live {
 		return eventually(ctx, c.checkPending)
 	}
@@ -111,6 +116,7 @@ func (c *crowd) start(ctx context.Context, broker int, bodies [][]byte) {
 	} else {
 		point.readable.Store(int64(c.readBytes))
 		a.asked = func() { point.readsStopped.Store(true) }
+		a.awaitOthers = func() { <-c.asking.Done() }
 	}
 	go func() {
 		c.lastEnd.Store(fmt.Sprint(run()))

@@ -153,6 +153,7 @@ func (c amqpConn) echo(key string, mandatory bool) error {
 	a := c.actor
 	if a.stalls {
 		a.asked()
+		a.awaitOthers() // in a full pool, the broker would drop the request from which they learn their addresses
 		message := amqpMessage("", key, mandatory, zeros(2), padding[:a.bodyBytes])
 		c.write(bytes.Repeat(message, min(largeBytes/a.bodyBytes, 5000)))
 		return c.listen()

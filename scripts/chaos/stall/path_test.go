@@ -61,6 +61,8 @@ type actor struct {
 	// asked tells the test that the client needs no further answer to get messages. From then on, each Read of a
 	// stalled client blocks. It can still write.
 	asked func()
+	// awaitOthers returns when all stalled clients of the case have asked. Only a stalled reader has it.
+	awaitOthers func()
 	// got takes a body, or any data that contains whole bodies, plain or in base64.
 	got func(data []byte)
 }
