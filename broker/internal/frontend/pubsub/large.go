@@ -21,7 +21,7 @@ const (
 
 func isLarge(m delivery.Unsettled) bool { return m.Bytes() > largeBytes }
 
-// awaitLarge waits until the client has responded to the first large message of the stream, if ackID names that message.
+// awaitLarge waits until the client has responded to the first large message of the stream, if ackID names it.
 func (p *pullStream) awaitLarge(ctx context.Context, window *delivery.Window[ackKey], ackID string) {
 	if p.sentLarge {
 		return
