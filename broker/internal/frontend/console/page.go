@@ -149,11 +149,17 @@ func (c *Console) page(p page) http.Handler {
 		if tag := r.Header.Get("If-None-Match"); r.Header.Get(partHeader) != "" && one.tag == tag {
 			one = c.hold(r.Context(), tag, get)
 		}
+		one, release, err := c.budgets.awaitRoom(r, one, get)
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			return
+		}
+		defer release()
 		if api.CheckSession(session) != nil {
 			c.askToLogIn(w, r)
 			return
 		}
-		c.budgets.send(w, r, one)
+		send(w, r, one.status, one.body, one.tag)
 	})
 }
 
@@ -231,6 +237,8 @@ const (
 	// recentLasts is how long a page is shown to others who ask for the same: fifty open browsers cost as much as one.
 	recentLasts = 900 * time.Millisecond
 	recentMax   = 256
+	// recentBytes bounds the pages that are kept, apart from the last one. No pool counts them.
+	recentBytes = 8 << 20
 )
 
 // recent are pages that were made a moment ago.
@@ -245,6 +253,7 @@ type made struct {
 	status int
 	body   []byte
 	tag    string
+	kept   int // the size of body, once recent.keep has counted it; needs recent.mu
 }
 
 // get makes a page, unless that was done a moment ago or is being done.
@@ -272,7 +281,22 @@ func (c *recent) get(key string, show func() (int, []byte)) *made {
 	defer close(m.ready)
 	m.status, m.body = show()
 	m.tag = fmt.Sprintf(`"%x"`, sha256.Sum256(m.body))
+	c.keep(key, m)
 	return m
+}
+
+// keep counts a page that has been made, or removes it if the others have reached recentBytes.
+func (c *recent) keep(key string, m *made) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	others := 0
+	for _, other := range c.pages {
+		others += other.kept
+	}
+	m.kept = len(m.body)
+	if others >= recentBytes && c.pages[key] == m {
+		delete(c.pages, key)
+	}
 }
 
 // forget is called when something was changed: all pages are made anew.
