@@ -190,8 +190,9 @@ func (c *Conn) Close() error {
 	c.pending.Leave()
 	c.discardUnsent()
 	c.resetIfTurnedAway()
+	wasClosed := c.closed.Swap(true) // a read or write that fails below must already see this
 	err := c.Conn.Close()
-	if !c.closed.Swap(true) {
+	if !wasClosed {
 		c.tenants.release()
 		c.conns.byAddr.CompareAndDelete(c.remote, c)
 		c.rememberUsers()

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -127,5 +128,32 @@ func TestARunOfEvictionsSparesOtherUsers(t *testing.T) {
 			})
 		}
 		wg.Wait()
+	})
+}
+
+// closeHook is a socket whose Close calls a function.
+type closeHook struct {
+	net.Conn
+	hook func()
+}
+
+func (c closeHook) Close() error {
+	c.hook()
+	return nil
+}
+
+// A request can hold parts of two pools. Its read fails, and its transfers end, before Close returns.
+func TestEvictionFromOnePoolDoesNotEndTheRunOfAnother(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewBudget(1)
+		b.evictions = evictionRun{count: 100, last: time.Now()}
+		c := &Conn{conns: &Conns{slots: make(chan struct{}, 1)}}
+		c.conns.slots <- struct{}{}
+		c.Conn = closeHook{hook: b.Evict(c, time.Hour)}
+		b.shares.transfers.Front().Value.(*transfer).age = slowTransfer
+		_ = c.Close()
+		if b.evictions.count != 100 {
+			t.Errorf("the run has %d evictions instead of 100", b.evictions.count)
+		}
 	})
 }

@@ -30,6 +30,8 @@ type allowance struct{ delay, cpu time.Duration }
 var allowances = map[string]allowance{
 	"mqtt/qos1/send-large":      {delay: mqttDelay},
 	"mqtt/websocket/send-large": {delay: mqttDelay},
+	// The pool of requests has room for 13 of these messages, and a run of evictions gives each half a second.
+	"rabbitmq-http/get/send-large": {delay: time.Second / 2 / 13},
 	// A healthy push waits for one attempt of each stalled subscription, and these retry at most once a minute.
 	"pubsub/push/read-large": {delay: 200 * time.Millisecond, cpu: pushAttemptCPU / 60},
 }
