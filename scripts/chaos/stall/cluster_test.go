@@ -107,9 +107,13 @@ func (c *cluster) addressesOf(broker int) func(listener string) string {
 }
 
 // metric adds up the series of a metric.
-func (c *cluster) metric(broker int, name string) (sum float64) {
+func (c *cluster) metric(broker int, name string) float64 {
 	all, err := c.Metrics(c.t.Context(), broker)
 	must(c.t, err)
+	return sumOf(all, name)
+}
+
+func sumOf(all map[string]float64, name string) (sum float64) {
 	for series, value := range all {
 		if series == name || strings.HasPrefix(series, name+"{") {
 			sum += value

@@ -2,6 +2,7 @@ package stall
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"math"
@@ -11,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // heapSample is a broker's memory after a garbage collection.
@@ -24,9 +26,31 @@ func (s heapSample) unaccounted() int64 { return s.live - s.pooled }
 
 func byUnaccounted(a, b heapSample) int { return cmp.Compare(a.unaccounted(), b.unaccounted()) }
 
-// sampleHeap returns the lower of two samples. It takes two collections to empty a sync.Pool.
+// sampleHeap returns the lower of two samples, with the highest use of the pools meanwhile. A buffer that has left a
+// pool stays in a sync.Pool until the second collection, and a pool can fill and empty several times in a second.
 func (c *cluster) sampleHeap(broker int) heapSample {
-	return slices.MinFunc([]heapSample{c.collect(broker), c.collect(broker)}, byUnaccounted)
+	ctx, cancel := context.WithCancel(c.t.Context())
+	defer cancel()
+	before, peak := c.pooled(broker), make(chan int64, 1)
+	go func() { peak <- c.peakOfPools(ctx, broker) }()
+	s := slices.MinFunc([]heapSample{c.collect(broker), c.collect(broker)}, byUnaccounted)
+	cancel()
+	s.pooled = max(before, <-peak, c.pooled(broker))
+	return s
+}
+
+const poolGauge = "flotilla_memory_pool_used_bytes"
+
+func (c *cluster) pooled(broker int) int64 { return int64(c.metric(broker, poolGauge)) }
+
+// peakOfPools returns the highest use of the pools that it has seen when ctx ends.
+func (c *cluster) peakOfPools(ctx context.Context, broker int) (peak int64) {
+	for ctx.Err() == nil {
+		all, _ := c.Metrics(ctx, broker) // a missing sample can only lower the peak
+		peak = max(peak, int64(sumOf(all, poolGauge)))
+		time.Sleep(10 * time.Millisecond)
+	}
+	return peak
 }
 
 // withExactHeap makes a broker stop during its collections. Otherwise the garbage that arises meanwhile counts as live.
@@ -37,12 +61,11 @@ func withExactHeap(_ int, argv []string) []string {
 var profileTotals = regexp.MustCompile(`(?s)# HeapAlloc = (\d+).*# Stack = (\d+)`)
 
 func (c *cluster) collect(broker int) heapSample {
-	const gauge = "flotilla_memory_pool_used_bytes"
-	before, file := c.metric(broker, gauge), filepath.Join(c.t.TempDir(), "heap")
+	file := filepath.Join(c.t.TempDir(), "heap")
 	must(c.t, c.Profile(c.t.Context(), broker, "heap?gc=1&debug=1", file))
 	text, err := os.ReadFile(file)
 	must(c.t, err)
-	s := heapSample{pooled: int64(max(before, c.metric(broker, gauge))), sizes: sizesByStack(string(text))}
+	s := heapSample{sizes: sizesByStack(string(text))}
 	totals := profileTotals.FindStringSubmatch(string(text))
 	if totals == nil || len(s.sizes) == 0 {
 		c.t.Fatalf("the heap profile has an unknown format: %.200s", text)
