@@ -257,11 +257,12 @@
 - id: policy-patterns
   page: rabbitmq.md
   subject: Policies
-  real: Patterns are PCRE, and policies apply to all queues.
+  real: Patterns are PCRE, in which `.` or a class matches one byte. Policies apply to all queues.
   flotilla: >-
-    Patterns are RE2, with an optional leading `^(?!...)`. Policies do not apply to SQS, Pub/Sub or key-ordered queues.
+    Patterns are RE2, with an optional leading `^(?!...)`, and `.` or a class matches one character. Policies do not
+    apply to SQS, Pub/Sub or key-ordered queues.
   reason: Matching takes linear time, and a broad pattern does not discard another protocol's messages.
-  clients: The scenario policies/definitions, over HTTP.
+  clients: The scenarios policies/definitions and policies/characters, over HTTP.
 
 - id: mqtt-qos
   page: rabbitmq.md

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"unicode/utf8"
 )
 
 // The functions of this file generate names, keys, values and patterns. They leave out the characters that the syntax
@@ -64,13 +65,17 @@ func (g *generator) value() string {
 }
 
 // pattern returns a regular expression that is made from parts of names. It has the syntax that PCRE and RE2 share, and
-// sometimes a leading lookahead (policy-patterns).
+// sometimes a leading lookahead. Classes and counts of characters are used only for names in ASCII (policy-patterns).
 func (g *generator) pattern(names []string) string {
+	atom := g.atom
+	if all := strings.Join(names, ""); utf8.RuneCountInString(all) < len(all) {
+		atom = func(r rune) string { return regexp.QuoteMeta(string(r)) }
+	}
 	branch := func() string {
 		name := []rune(g.pick(names...))
 		var text strings.Builder
 		for _, r := range name[:1+g.IntN(min(len(name), 8))] {
-			text.WriteString(g.atom(r))
+			text.WriteString(atom(r))
 		}
 		return text.String() + g.pick("", "", ".*", "$", ".+$")
 	}
