@@ -125,7 +125,11 @@ func TestEverythingEndsWithItsCredential(t *testing.T) {
 	for _, way := range withdrawals {
 		h := from.newHolder(*root, way)
 		holders = append(holders, h)
-		opened = append(opened, h.openAll(&readers)...)
+		opened = append(opened, h.open(&readers, func(l lasting) bool { return !isDownload(l) })...)
+	}
+	// A download ends by itself after 100 s, and a slow machine needs longer than that to open everything else.
+	for _, h := range holders {
+		opened = append(opened, h.open(&readers, isDownload)...)
 	}
 	for _, h := range holders {
 		if h.way.withdraw != nil {
@@ -136,10 +140,16 @@ func TestEverythingEndsWithItsCredential(t *testing.T) {
 		}
 	}
 	must(t, tenants.Delete(ctx, tenancy.DeleteRequest{Name: "acme", Force: true}))
-	for _, r := range opened { // those that are kept come last
-		r.check(ctx, t)
+	for _, kept := range []bool{false, true} {
+		for _, r := range opened {
+			if r.kept == kept {
+				r.check(ctx, t)
+			}
+		}
 	}
 }
+
+func isDownload(l lasting) bool { return l.name == "download" }
 
 func (r running) check(ctx context.Context, t *testing.T) {
 	if r.kept {
@@ -206,8 +216,11 @@ func (from *issuer) newHolder(t trial, way withdrawal) *holder {
 	return h
 }
 
-func (h *holder) openAll(readers *sync.WaitGroup) (opened []running) {
+func (h *holder) open(readers *sync.WaitGroup, selects func(lasting) bool) (opened []running) {
 	for _, l := range everythingLasting {
+		if !selects(l) {
+			continue
+		}
 		own := h.withCredential()
 		if !h.way.appliesTo(l) || own.token != "" && takesNoToken[l.listener] {
 			continue
