@@ -16,7 +16,7 @@ const (
 
 // Delivery is a message that a consumer holds until it is settled, or until the connection ends.
 type Delivery struct {
-	// Message is nil once Handler.Deliver has returned, unless that called Retain.
+	// Message is nil once Handler.Deliver has returned.
 	Message *Message
 	// Count is 1 for the first delivery.
 	Count int
@@ -36,14 +36,13 @@ type Delivery struct {
 func (d *Delivery) From() Destination { return d.consumer.Destination }
 
 // Retain is for a Handler.Deliver that cannot write the message yet. The message counts as unwritten, which slows the
-// consumer down, until written is called. written clears Message.
+// consumer down, until written is called. The handler keeps its own encoding of the message meanwhile.
 func (d *Delivery) Retain() (written func()) {
 	k := d.consumer
 	d.retained = true
 	k.conn.locked(func() { k.retained += d.size })
 	k.conn.socket.AwaitingClient(1)
 	return sync.OnceFunc(func() {
-		d.Message = nil
 		k.conn.socket.AwaitingClient(-1)
 		k.conn.afterWrite(func() { k.release(d.size) })
 	})

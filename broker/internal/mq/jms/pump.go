@@ -141,8 +141,7 @@ func (k *Consumer) deliver(from mq.Delivery, state deliveryState) *Delivery {
 		d.Message.ID = messageID(k.idBase, uint64(d.Sequence)+1)
 	}
 	k.delivered++
-	if k.handler.Deliver(d); !d.retained {
-		d.Message = nil
-	}
+	k.handler.Deliver(d)
+	d.Message = nil
 	return d
 }
