@@ -7,6 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -26,14 +27,34 @@ func connectPipe(t *testing.T, s *Server) (*Conn, net.Conn) {
 	return c, client
 }
 
-func measureHeap() overload.Measurement {
-	runtime.GC()
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return overload.Measurement{LiveBytes: int64(m.HeapAlloc), Collections: uint64(m.NumGC)}
+type response [2 << 20]byte
+
+// responses finds out which responses the garbage collector has left. The size of the whole heap would not tell,
+// because the servers of earlier tests release their memory at any time.
+type responses struct {
+	made        []weak.Pointer[response]
+	collections uint64
 }
 
-// The guard measures the real heap, which fills with responses that no pool counts.
+func (r *responses) add() []byte {
+	made := new(response)
+	r.made = append(r.made, weak.Make(made))
+	return made[:]
+}
+
+func (r *responses) measure() overload.Measurement {
+	runtime.GC()
+	r.collections++
+	m := overload.Measurement{Collections: r.collections}
+	for _, made := range r.made {
+		if live := made.Value(); live != nil {
+			m.LiveBytes += int64(len(live))
+		}
+	}
+	return m
+}
+
+// The heap fills with responses that no pool counts.
 func TestTheGuardFreesTheHeapAndSparesTheInnocent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := shortServer()
@@ -51,20 +72,21 @@ func TestTheGuardFreesTheHeapAndSparesTheInnocent(t *testing.T) {
 		}
 
 		plan := s.Plan
-		plan.Budget = measureHeap().LiveBytes + 8<<20
+		plan.Budget = 8 << 20
 		plan.Critical = plan.Budget + 16<<20 // the guard thus wants to free more than all responses take
 		const stalled = 20
+		var heap responses
 		for range stalled {
 			c, _ := connectPipe(t, s)
-			go func() { _, _ = c.Write(make([]byte, 2<<20)) }()
+			go c.Write(heap.add())
 		}
 		synctest.Wait()
-		guard := overload.New(overload.Config{Plan: plan, Measure: measureHeap, Collect: runtime.GC, Clients: s.Holders,
+		guard := overload.New(overload.Config{Plan: plan, Measure: heap.measure, Collect: runtime.GC, Clients: s.Holders,
 			Logger: hclog.NewNullLogger()})
 		go guard.Run(t.Context())
 		time.Sleep(time.Second)
-		if got := guard.Status(); got.Level != overload.Normal || got.Disconnects != stalled {
-			t.Errorf("with a budget of %d, the guard reports %+v", plan.Budget, got)
+		if got := guard.Status(); got.Level != overload.Normal || got.Disconnects != stalled || got.UsedBytes != 0 {
+			t.Errorf("the guard reports %+v", got)
 		}
 		for i, c := range innocent {
 			if c.closed.Load() || c.footprint.pausedUntil.Load() != 0 {
