@@ -35,17 +35,19 @@ func goClient(addr string) *kinesis.Client {
 		})})
 }
 
+var sdkPrograms = map[string][]string{
+	"python": {"python3", "client.py"},
+	"cli":    {"sh", "cli.sh"},
+	"node":   {"node", "client.js"},
+	"java": {"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", clienttest.Built("kinesis-jars/*"),
+		"Client.java"},
+}
+
 func TestSDKs(t *testing.T) {
 	cluster := clienttest.Start(t, "kinesis")
 	addr := cluster.Balanced["kinesis"]
 	t.Run("go", func(t *testing.T) { goSDK(t, goClient(addr)) })
-	for name, argv := range map[string][]string{
-		"python": {"python3", "client.py"},
-		"cli":    {"sh", "cli.sh"},
-		"node":   {"node", "client.js"},
-		"java": {"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", clienttest.Built("kinesis-jars/*"),
-			"Client.java"},
-	} {
+	for name, argv := range sdkPrograms {
 		t.Run(name, func(t *testing.T) { clienttest.Output(t, sdk(t, addr, argv...)) })
 	}
 	t.Run("kills", func(t *testing.T) { t.Log(cluster.UnderKills(t, "ready", sdk(t, addr, "python3", "failover.py"))) })

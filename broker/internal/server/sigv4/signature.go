@@ -97,6 +97,8 @@ const (
 	terminator = "aws4_request"
 	timeFormat = "20060102T150405Z"
 	dayFormat  = "20060102"
+	// authority is HTTP/2's name for the host. The SDK for JavaScript signs it under that name.
+	authority = ":authority"
 )
 
 // parseAuthorization reads "AWS4-HMAC-SHA256 Credential=USER/DATE/REGION/SERVICE/aws4_request, SignedHeaders=a;b,
@@ -185,8 +187,11 @@ func (a *authorization) stringToSign(r *http.Request, body []byte, now time.Time
 	if a.presigned {
 		query.Del("X-Amz-Signature")
 	}
-	for _, name := range []string{"host", "x-amz-date", "x-amz-target"} {
-		if !slices.Contains(a.headers, name) && (name == "host" || r.Header.Get(name) != "") {
+	if !slices.Contains(a.headers, "host") && !slices.Contains(a.headers, authority) {
+		return "", errorf("The header host must be signed.")
+	}
+	for _, name := range []string{"x-amz-date", "x-amz-target"} {
+		if !slices.Contains(a.headers, name) && r.Header.Get(name) != "" {
 			return "", errorf("The header %s must be signed.", name)
 		}
 	}
@@ -197,7 +202,7 @@ func (a *authorization) stringToSign(r *http.Request, body []byte, now time.Time
 	for _, name := range a.headers {
 		value := strings.Join(r.Header.Values(name), ",")
 		switch name {
-		case "host":
+		case "host", authority:
 			value = r.Host
 		case "content-length":
 			value = strconv.FormatInt(r.ContentLength, 10)

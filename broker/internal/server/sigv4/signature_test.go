@@ -33,3 +33,23 @@ func TestSignature(t *testing.T) {
 		t.Error("the action need not be signed")
 	}
 }
+
+func TestTheHostIsSignedUnderEitherName(t *testing.T) {
+	now := time.Date(2015, 8, 30, 12, 40, 0, 0, time.UTC)
+	textFor := func(header, host string) (string, error) {
+		r := httptest.NewRequest("POST", "https://"+host+"/", nil)
+		r.Header.Set("X-Amz-Date", "20150830T123600Z")
+		a := authorization{date: "20150830", headers: []string{header, "x-amz-date"}}
+		return a.stringToSign(r, nil, now)
+	}
+	for _, header := range []string{"host", ":authority"} {
+		text, err := textFor(header, "broker:4567")
+		other, _ := textFor(header, "other:4567")
+		if err != nil || text == other {
+			t.Errorf("%s: the signature does not cover the host: %q, %v", header, text, err)
+		}
+	}
+	if _, err := textFor("content-length", "broker:4567"); err == nil {
+		t.Error("the host need not be signed")
+	}
+}
