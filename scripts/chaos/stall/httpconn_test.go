@@ -113,12 +113,15 @@ func httpSend(a *actor, listener string, r httpRequest) error {
 }
 
 // sendChunked is for a chunked body. That takes its memory in steps, and the broker refuses a step after a second so
-// that bodies cannot wait for one another. A healthy client then sends it again.
-func sendChunked(a *actor, send func() error) error {
+// that bodies cannot wait for one another.
+func sendChunked(a *actor, send func() error) error { return repeatRefused(a, "429", send) }
+
+// repeatRefused lets a healthy client send again after a status that the manual tells it to expect beside stalled ones.
+func repeatRefused(a *actor, status string, send func() error) error {
 	for {
 		err := send()
-		throttled := err != nil && strings.HasPrefix(err.Error(), "429 ")
-		if !throttled || a.stalls {
+		refused := err != nil && strings.HasPrefix(err.Error(), status+" ")
+		if !refused || a.stalls {
 			return err
 		}
 	}

@@ -19,12 +19,12 @@ var managementPaths = []path{
 		receive: registryList, largeBytes: 250_000, largeCount: 4, tinyCount: 100},
 }
 
-// consolePage puts a unique name into each address, which bypasses the console's cache.
+// consolePage puts a unique name into each address, which bypasses the console's cache. A large page waits only a second
+// for its memory.
 func consolePage(prefix string) func(context.Context, *actor) error {
 	return func(_ context.Context, a *actor) error {
-		return httpDial(a, "metrics").poll(nil, 3, func() httpRequest {
-			return httpRequest{line: "GET " + prefix + a.destination + uniqueName("&visit=")}
-		})
+		next := func() httpRequest { return httpRequest{line: "GET " + prefix + a.destination + uniqueName("&visit=")} }
+		return repeatRefused(a, "503", func() error { return httpDial(a, "metrics").poll(nil, 3, next) })
 	}
 }
 

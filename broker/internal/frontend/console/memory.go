@@ -75,41 +75,14 @@ func (b budgets) reservePage(r *http.Request, size int) (release func(), _ error
 	if err := share.Reserve(r.Context(), n, server.HoldMax); err != nil {
 		return nil, err
 	}
-	return beginTransfer(r, share, n), nil
-}
-
-// awaitRoom is reservePage for a page that can be made again. A page that has to wait is discarded, and again makes it
-// when there is room. The wait thus takes no memory, and can last until stalled browsers have been disconnected.
-func (b budgets) awaitRoom(r *http.Request, m *made, again func() *made) (_ *made, release func(), _ error) {
-	if b.pages == nil || len(m.body) <= smallPage {
-		return m, func() {}, nil
-	}
-	share := b.pages.For(server.ConnOf(r))
-	n := share.Clamp(int64(len(m.body)))
-	free := share.TryAcquire(n)
-	if free {
-		return m, beginTransfer(r, share, n), nil
-	}
-	if err := share.Reserve(r.Context(), n, lookTimeout); err != nil {
-		return nil, nil, err
-	}
-	defer share.Release(n)
-	m = again()
-	size := share.Clamp(int64(len(m.body)))
-	share.Overdraw(size)
-	return m, beginTransfer(r, share, size), nil
-}
-
-// beginTransfer takes over n bytes of the share until release is called.
-func beginTransfer(r *http.Request, share *server.Budget, n int64) (release func()) {
 	stop := share.Evict(server.ConnOf(r), server.TransferTime(n))
 	return func() {
 		stop()
 		share.Release(n)
-	}
+	}, nil
 }
 
-// send charges a large page that cannot be made again, until the browser has read it.
+// send charges a large page until the browser has read it.
 func (b budgets) send(w http.ResponseWriter, r *http.Request, m *made) {
 	release, err := b.reservePage(r, len(m.body))
 	if err != nil {

@@ -3,16 +3,12 @@ package console
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/http/httptest"
-	"runtime"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
-	"weak"
 
 	"github.com/flotilla-log/flotilla/broker/api"
 	"github.com/flotilla-log/flotilla/broker/internal/server"
@@ -20,7 +16,7 @@ import (
 
 const poolBytes = 16 * smallPage
 
-// largePages is a console whose only page shows a text that grows with each look.
+// largePages is a console whose only page shows a long text.
 type largePages struct {
 	*Console
 	looks int
@@ -36,7 +32,7 @@ func newLargePages() *largePages {
 func (c *largePages) open() *httptest.ResponseRecorder {
 	look := func(*request) (any, string, error) {
 		c.looks++
-		return nil, "", errors.New(strings.Repeat("~", 2*smallPage*c.looks))
+		return nil, "", errors.New(strings.Repeat("~", 2*smallPage))
 	}
 	w := httptest.NewRecorder()
 	go c.page(page{look: look}).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://localhost/", nil))
@@ -62,34 +58,14 @@ func TestPageWithRoomIsMadeOnce(t *testing.T) {
 	})
 }
 
-func TestPageOutwaitsStalledBrowsersWithoutMemory(t *testing.T) {
+// A page that waited for longer would keep the parts of an export from their turn, and would have browsers disconnected
+// that read slowly but steadily.
+func TestPageWaitsNoLongerThanAnExport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLargePages()
 		c.budgets.pages.Overdraw(poolBytes)
 		w := c.open()
-		first := weak.Make(&slices.Collect(maps.Values(c.recent.pages))[0].body[0])
-		c.recent.forget()
-		runtime.GC()
-		if first.Value() != nil {
-			t.Error("the request keeps its page while it waits")
-		}
-
-		time.Sleep(server.TransferTime(poolBytes))
-		c.budgets.pages.Release(poolBytes)
-		synctest.Wait()
-		if shown := strings.Count(w.Body.String(), "~"); shown != 4*smallPage {
-			t.Errorf("status %d with %d bytes of the text", w.Code, shown)
-		}
-		c.checkPoolIsEmpty(t)
-	})
-}
-
-func TestWaitOfAPageEnds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newLargePages()
-		c.budgets.pages.Overdraw(poolBytes)
-		w := c.open()
-		time.Sleep(lookTimeout)
+		time.Sleep(server.HoldMax)
 		synctest.Wait()
 		if w.Code != http.StatusServiceUnavailable {
 			t.Errorf("status %d", w.Code)

@@ -149,17 +149,11 @@ func (c *Console) page(p page) http.Handler {
 		if tag := r.Header.Get("If-None-Match"); r.Header.Get(partHeader) != "" && one.tag == tag {
 			one = c.hold(r.Context(), tag, get)
 		}
-		one, release, err := c.budgets.awaitRoom(r, one, get)
-		if err != nil {
-			http.Error(w, err.Error(), http.StatusServiceUnavailable)
-			return
-		}
-		defer release()
 		if api.CheckSession(session) != nil {
 			c.askToLogIn(w, r)
 			return
 		}
-		send(w, r, one.status, one.body, one.tag)
+		c.budgets.send(w, r, one)
 	})
 }
 
