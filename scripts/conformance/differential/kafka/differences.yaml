@@ -359,6 +359,13 @@
   flotilla: The first epoch is 1, and the number never falls.
   reason: One counter serves all protocols. The protocol defines only the order of the numbers.
 
+- id: subscription-epoch
+  page: kafka.md
+  subject: A member with an outdated epoch changes its subscription, and has to give up partitions
+  real: It keeps its epoch until it has given them up.
+  flotilla: It first gets the epoch of the assignment that precedes its change.
+  reason: The new assignment is computed after the heartbeat is replicated. The member owns the same partitions.
+
 - id: heartbeat-interval
   page: kafka.md
   subject: A member that waits for partitions

@@ -32,6 +32,8 @@ func explain(d harness.Difference) string {
 	switch {
 	case step.Verb == "beat" && step.Option("instance") != "" && refused("UNRELEASED_INSTANCE_ID"):
 		return "static-rejoin" // in generated scenarios, each instance ID belongs to one member
+	case step.Verb == "beat" && got == want+"\nthe epoch has risen" && resubscribes(d.Steps):
+		return "subscription-epoch"
 	case strings.HasSuffix(step.Verb, "commit") && strings.Contains(got, deniedTopic) &&
 		anyDenial.ReplaceAllString(want, "") == anyDenial.ReplaceAllString(got, ""):
 		return "several-faults"
@@ -70,6 +72,17 @@ func hasACL(steps []harness.Step, verb, resource string, operations ...string) b
 	return slices.ContainsFunc(steps, func(step harness.Step) bool {
 		return step.Verb == verb && step.Arg(2) == resource && slices.Contains(operations, step.Arg(1))
 	})
+}
+
+// resubscribes reports whether the last heartbeat names other topics than the member's last one that named any.
+func resubscribes(steps []harness.Step) bool {
+	last := steps[len(steps)-1]
+	for _, step := range slices.Backward(steps[:len(steps)-1]) {
+		if step.Verb == "beat" && step.Arg(0) == last.Arg(0) && step.Arg(1) == last.Arg(1) && step.Arg(2) != "" {
+			return last.Arg(2) != "" && !slices.Equal(step.Args(), last.Args())
+		}
+	}
+	return false
 }
 
 func resumesFenced(step harness.Step) bool {

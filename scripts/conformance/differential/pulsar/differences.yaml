@@ -161,6 +161,13 @@
   flotilla: Those partitions are reset, and the status is 204.
   reason: A subscription counts as missing only if every partition lacks it, so that an interrupted change can be repeated.
 
+- id: peeked-markers
+  page: pulsar-admin.md
+  subject: Peeking behind a transaction's messages
+  real: The transaction's marker takes a position, and is returned like a message.
+  flotilla: Only messages have positions.
+  reason: Consumers never get a marker.
+
 - id: server-errors
   page: pulsar-admin.md
   subject: >-

@@ -106,6 +106,7 @@ type generator struct {
 	messages      []string
 	durable       map[string]bool // the subscriptions that certainly exist
 	deduplication bool
+	hasMarkers    bool // of transactions
 	resetInBatch  bool // which Pulsar keeps as acknowledged batch indexes
 }
 
@@ -370,6 +371,7 @@ func (g *generator) inspect() {
 	case g.oneIn(5) && len(g.consumers) > 0:
 		g.step("last", harness.Pick(g.random, g.consumers...).label)
 	case g.oneIn(2) && !g.hasChunks && g.encryption == "" && // server-errors
+		!g.hasMarkers && // peeked-markers
 		(g.partitions == 0 || g.durable[subscription]): // partial-subscription
 		g.step("peek", g.part(), subscription, fmt.Sprint(1+g.random.IntN(3)), g.broker())
 	case g.batches: // counting-batches
@@ -394,6 +396,7 @@ func (g *generator) transact() {
 	for _, p := range g.producers {
 		if end == "commit" && !p.batches && !p.chunks {
 			g.sendWith(p, "txn="+label)
+			g.hasMarkers = true
 		}
 	}
 	g.step(end, label)
