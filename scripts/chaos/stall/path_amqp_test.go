@@ -17,7 +17,7 @@ var amqpPaths = []path{
 		receive: amqpConsume(false, pack(sized8("x-stream-offset"), "S", sized32("first")))},
 	{listener: "amqp", name: "exclusive", send: amqpSend("amq.direct"), receive: amqpExclusive, live: true,
 		tinyCount: 1000},
-	{listener: "amqp", name: "direct-reply-to", create: amqpCreateQueue, receive: amqpReplies,
+	{listener: "amqp", name: "direct-reply-to", create: amqpCreateQueue, receive: amqpReplies, publishes: true,
 		largeCount: 1, tinyCount: 1},
 	{listener: "amqp", name: "return", create: amqpCreateQueue, receive: amqpReturns, largeCount: 1, tinyCount: 1},
 }

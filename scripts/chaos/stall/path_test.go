@@ -34,6 +34,9 @@ type path struct {
 	competing bool
 	// largeBytes, largeCount and tinyCount replace the default size and numbers of messages, unless they are 0.
 	largeBytes, largeCount, tinyCount int
+	// publishes says that the readers first publish what they then do not read. With tiny messages, that takes the
+	// broker's processors for seconds, so the readers count as stalled only when it is done.
+	publishes bool
 }
 
 // actor is one client of a path.

@@ -70,8 +70,13 @@ func testPath(t *testing.T, p path, m manner) {
 		return
 	}
 
+	var samples []heapSample
+	if p.publishes {
+		samples = append(samples, c.sampleHeap(0))
+		c.awaitRest(stalled, idle)
+	}
 	var beside time.Duration
-	samples := c.sampleDuring(func() { beside, err = healthy.serve(t.Context(), 0) })
+	samples = append(samples, c.sampleDuring(func() { beside, err = healthy.serve(t.Context(), 0) })...)
 	allowed, clients := allowances[stalled.String()], time.Duration(stalled.clients)
 	if err != nil || beside > 3*alone+delayMax+clients*allowed.delay {
 		t.Errorf("%s: a healthy client took %v, and %v alone; its error: %v", stalled, beside, alone, err)
