@@ -19,8 +19,8 @@ var managementPaths = []path{
 		receive: registryList, largeBytes: 250_000, largeCount: 4, tinyCount: 100},
 }
 
-// consolePage puts a unique name into each address, which bypasses the console's cache. A large page waits only a second
-// for its memory.
+// consolePage puts a unique name into each address, which bypasses the console's cache. A healthy client loads a
+// refused page again, because a large page waits only a second for its memory.
 func consolePage(prefix string) func(context.Context, *actor) error {
 	return func(_ context.Context, a *actor) error {
 		next := func() httpRequest { return httpRequest{line: "GET " + prefix + a.destination + uniqueName("&visit=")} }
