@@ -15,6 +15,7 @@ import (
 	"github.com/flotilla-log/flotilla/broker/queue"
 	"github.com/flotilla-log/flotilla/broker/replicas"
 	"github.com/flotilla-log/flotilla/partition"
+	"github.com/flotilla-log/flotilla/partition/transport/election"
 )
 
 const (
@@ -273,6 +274,11 @@ func (b *Broker) Kill() {
 		b.killed.Store(true)
 		b.stopping.Store(true)
 		b.life.stop()
+		if b.replicas != nil {
+			// Requests may wait for the end of a term. A closed transport runs no rounds of claims, in which a leader
+			// would find that it has lost its quorum.
+			defer time.AfterFunc(election.Lease, b.replicas.Close).Stop()
+		}
 		if b.transport != nil {
 			_ = b.transport.Close()
 		}
