@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
 )
 
 // A pair runs the first step of a plan with Sick twice, to find harm that setting brokers aside has caused.
@@ -39,6 +41,9 @@ type Outcome struct {
 	Expired []string
 	// Writes has the times of the acknowledgements, by partition.
 	Writes map[string][]time.Duration
+	// Second is the time of the second fault, and Leaders has the leader of each partition just before it.
+	Second  time.Duration
+	Leaders map[string]api.BrokerID
 	// Aside says when which broker was set aside and why, and when it returned.
 	Aside []string
 }
@@ -48,6 +53,7 @@ type harm struct {
 	what     string
 	outage   bool // what is a partition
 	from, to time.Duration
+	leader   api.BrokerID // who led the partition, if the outage began with the second fault; else 0
 }
 
 func (h harm) String() string {
@@ -75,7 +81,11 @@ func (o *Outcome) harms() (all []harm) {
 		var last time.Duration
 		for _, at := range append(slices.Clone(o.Writes[partition]), o.Observed) {
 			if at-last > outageMargin*writeEvery {
-				all = append(all, harm{what: partition, outage: true, from: last, to: at})
+				h := harm{what: partition, outage: true, from: last, to: at}
+				if (last - o.Second).Abs() <= 2*writeEvery {
+					h.leader = o.Leaders[partition]
+				}
+				all = append(all, h)
 			}
 			last = at
 		}
@@ -95,8 +105,21 @@ func (o *Outcome) shares(h harm) bool {
 	if o.Erratic && slices.ContainsFunc(o.harms(), asLong) {
 		return true
 	}
+	// A leadership that has moved shares the later faults of its new broker, like the partitions that were there before.
+	if h.leader != 0 && o.Leaders[h.what] != h.leader {
+		for partition, leader := range o.Leaders {
+			if leader == h.leader && o.waitsDuring(partition, h) {
+				return true
+			}
+		}
+	}
+	return o.waitsDuring(h.what, h)
+}
+
+// waitsDuring reports whether the writer of a partition has waited during the outage of another run.
+func (o *Outcome) waitsDuring(partition string, h harm) bool {
 	writes := 0
-	for _, at := range o.Writes[h.what] {
+	for _, at := range o.Writes[partition] {
 		if h.from < at && at < h.to {
 			writes++
 		}

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/flotilla-log/flotilla/broker/api"
 )
 
 // Elections and lost packets differ between any two runs. So a harm fails a pair only if none of several controls
@@ -111,6 +113,13 @@ func TestVerdictOfAPair(t *testing.T) {
 	expired := func(erratic bool, what string) *Outcome {
 		return &Outcome{Losses: will.Losses, Erratic: erratic, Expired: []string{what}}
 	}
+	// twoFaults has a second fault at 30 s. Broker 3 then leads the partition q.
+	twoFaults := func(p, q *Outcome, leaderOfP api.BrokerID) *Outcome {
+		return &Outcome{Observed: time.Minute, Second: 30 * second,
+			Leaders: map[string]api.BrokerID{"p": leaderOfP, "q": 3},
+			Writes:  map[string][]time.Duration{"p": p.Writes["p"], "q": q.Writes["p"]}}
+	}
+	struck := outage(30, 45)
 	for _, c := range []struct {
 		name    string
 		on, off runs
@@ -131,6 +140,12 @@ func TestVerdictOfAPair(t *testing.T) {
 		{"a much longer outage", runs{outage(0, 45)}, runs{outage(1, 30)}, "FAIL"},
 		{"an outage at another time", runs{outage(5, 20)}, runs{outage(30, 45)}, "FAIL"},
 		{"the same with an erratic fault", runs{outage(5, 20)}, runs{erratic}, "ok"},
+		{"a move to the next victim", runs{twoFaults(struck, struck, 3)}, runs{twoFaults(none, struck, 2)}, "ok"},
+		{"a move to another broker", runs{twoFaults(struck, struck, 1)}, runs{twoFaults(none, struck, 2)}, "FAIL"},
+		{"no move", runs{twoFaults(struck, struck, 3)}, runs{twoFaults(none, struck, 3)}, "FAIL"},
+		{"a victim that serves the control", runs{twoFaults(struck, none, 3)}, runs{twoFaults(none, none, 2)}, "FAIL"},
+		{"a wait before the second fault", runs{twoFaults(outage(25, 45), struck, 3)},
+			runs{twoFaults(none, struck, 2)}, "FAIL"},
 		{"no write at all", runs{outage(0, 60)}, runs{none}, "FAIL"},
 	} {
 		count := map[bool]int{}

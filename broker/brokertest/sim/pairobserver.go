@@ -92,6 +92,10 @@ func observedPlacement(brokers int) (all [][]api.BrokerID) {
 	return all
 }
 
+func observedName(partition int32, replicas []api.BrokerID) string {
+	return fmt.Sprintf("%s/%d on the brokers %v", observedTopic, partition, replicas)
+}
+
 func (r *run) createPlaced(topic string, replicas [][]api.BrokerID, settings map[string]string) error {
 	req := api.CreateTopicRequest{Name: topic, Assignment: replicas, Settings: settings}
 	_, err := r.running().CreateTopic(r.work.ctx, req)
@@ -109,7 +113,7 @@ func (o *observer) startWriter(partition int32, replicas []api.BrokerID) error {
 	if err != nil {
 		return err
 	}
-	name := fmt.Sprintf("%s/%d on the brokers %v", observedTopic, partition, replicas)
+	name := observedName(partition, replicas)
 	o.mu.Lock()
 	o.out.Writes[name] = nil
 	o.mu.Unlock()
@@ -174,6 +178,23 @@ func (o *observer) begin() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.began = time.Now()
+}
+
+// noteLeaders records who leads the observed partitions when the second fault begins.
+func (o *observer) noteLeaders() {
+	o.out.Second, o.out.Leaders = time.Since(o.began), map[string]api.BrokerID{}
+	for p, replicas := range observedPlacement(o.r.plan.Founders) {
+		tp := api.TopicPartition{Topic: observedTopic, Partition: int32(p)}
+		for _, n := range o.r.c.Members() {
+			b := n.Up()
+			if b == nil {
+				continue
+			}
+			if status, _ := b.LocalReplica(tp); status.Ready {
+				o.out.Leaders[observedName(tp.Partition, replicas)] = n.ID
+			}
+		}
+	}
 }
 
 var durations = regexp.MustCompile(`[\d.]+ ?(s|ms|min)\b`)

@@ -348,6 +348,9 @@ func (e *episode) watch() error {
 	}
 	if e.then != nil && time.Since(e.began) >= e.step.Then.At {
 		e.r.logf("second fault: %s", e.step.Then)
+		if e.observer != nil {
+			e.observer.noteLeaders()
+		}
 		e.then()
 		e.then = nil
 	}
