@@ -21,7 +21,7 @@ var (
 	boundRolling = bound{max: 300 * time.Millisecond, noFailed: true}
 	boundIsolate = bound{max: 2 * time.Second, others: 300 * time.Millisecond}
 	boundAll     = bound{serving: 3 * time.Second}
-	boundMany    = bound{serving: 10 * time.Second}
+	boundMany    = bound{serving: 10 * time.Second, perCreation: 1.5}
 )
 
 const (
@@ -104,8 +104,9 @@ func createMany(ctx context.Context, e *env) error {
 	if err := e.manyServed(ctx); err != nil {
 		return err
 	}
+	e.creation = time.Since(start)
 	e.notes = append(e.notes,
-		fmt.Sprintf("%d partitions made in %d ms", manyTopics*manyPartitions, time.Since(start).Milliseconds()))
+		fmt.Sprintf("%d partitions made in %d ms", manyTopics*manyPartitions, e.creation.Milliseconds()))
 	return nil
 }
 

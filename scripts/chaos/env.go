@@ -41,6 +41,8 @@ type env struct {
 	more    []history.Partition // besides those of the workload, to be read back
 	many    []string            // topics of createMany
 	serving []time.Duration     // from the start of all brokers until all partitions acknowledged
+
+	creation time.Duration // how long createMany took
 }
 
 func newEnv(s scenario, o options, rnd *rand.Rand) (e *env, err error) {

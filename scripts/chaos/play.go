@@ -95,6 +95,7 @@ func (e *env) play(ctx context.Context, o options, s scenario, r *report) error 
 	r.result = checker.Check(h, checker.Options{MinAcks: minAcks, MinDuring: minDuring, MinCommitted: w.minCommitted(),
 		MinSettled: w.minSettled(), StableWithin: stableWithin})
 	r.gaps, r.rounds, r.trouble, r.notes, r.lost, r.serving = gaps(h), e.rounds, w.trouble, e.notes, givenUp(h), e.serving
+	r.creation = e.creation
 	return nil
 }
 

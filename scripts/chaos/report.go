@@ -26,6 +26,8 @@ type report struct {
 	// lost is how many writes each producer gave up, in spite of its retries: failed, or with an unknown outcome.
 	lost    map[string]int
 	serving []time.Duration // after restarts of all brokers
+	// creation is how long the creation of the scenario's further partitions took.
+	creation time.Duration
 }
 
 func (r *report) add(err error) {
@@ -91,6 +93,9 @@ type bound struct {
 	others time.Duration
 	// serving is from the start of all brokers until every partition has acknowledged.
 	serving time.Duration
+	// perCreation raises serving to this multiple of the time in which the same run created its partitions. The
+	// processors limit both times.
+	perCreation float64
 	// noFailed: no producer may give up a write.
 	noFailed bool
 }
@@ -104,6 +109,7 @@ type line struct {
 	lost         map[string]int // writes that each producer gave up
 	gaps         []gap
 	serving      []time.Duration
+	creation     time.Duration // the longest
 	notPossible  string
 	boundsMissed []string
 }
@@ -124,6 +130,7 @@ func (l *line) add(r *report) {
 	}
 	l.gaps = append(l.gaps, r.gaps...)
 	l.serving = append(l.serving, r.serving...)
+	l.creation = max(l.creation, r.creation)
 }
 
 // judge compares the gaps with the scenario's bound.
@@ -133,7 +140,8 @@ func (l *line) judge() {
 	l.below("the median of the longest gaps", led.Median, b.median)
 	l.below("the longest gap", max(led.Max, others.Max), b.max)
 	l.below("the longest gap of partitions led elsewhere", others.Max, b.others)
-	l.below("the longest time until all was served again", measure.SpreadOf(l.serving).Max, b.serving)
+	serving := max(b.serving, time.Duration(b.perCreation*float64(l.creation)))
+	l.below("the longest time until all was served again", measure.SpreadOf(l.serving).Max, serving)
 	if b.noFailed && len(l.lost) > 0 {
 		l.boundsMissed = append(l.boundsMissed, lostText(l.lost)+" writes were given up")
 	}

@@ -45,6 +45,25 @@ func TestRollingRestartIsJudged(t *testing.T) {
 	}
 }
 
+func TestRestartBoundFollowsTheCreation(t *testing.T) {
+	for _, c := range []struct {
+		bound             bound
+		creation, serving time.Duration
+		passes            bool
+	}{
+		{boundMany, 2 * time.Second, 9 * time.Second, true},
+		{boundMany, 2 * time.Second, 10 * time.Second, false},
+		{boundMany, 12 * time.Second, 17 * time.Second, true},
+		{boundMany, 12 * time.Second, 18 * time.Second, false},
+		{boundAll, 12 * time.Second, 3 * time.Second, false},
+	} {
+		r := &report{creation: c.creation, serving: []time.Duration{c.serving}}
+		if got := r.passes(scenario{bound: c.bound}); got != c.passes {
+			t.Errorf("a restart of %v after a creation of %v passes: %t", c.serving, c.creation, got)
+		}
+	}
+}
+
 // A conditional append whose retry is refused counts as given up, unless another record has its offset.
 func TestRefusedRetryIsCheckedAgainstTheLog(t *testing.T) {
 	p := history.Partition{Topic: condTopic}

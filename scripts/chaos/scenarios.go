@@ -164,7 +164,8 @@ var scenarios = []scenario{
 			"within 3 s", defaults: true, bound: boundAll, load: storeBulk,
 		run: rounds(settled(restartAll))},
 	{name: "bound-restart-many",
-		what:     "default settings: SIGKILL of all brokers with 5,000 partitions more; every partition served within 10 s",
+		what: "default settings: SIGKILL of all brokers with 5,000 partitions more; every partition served within 10 s, " +
+			"or within 1.5 times the time of their creation",
 		defaults: true, bound: boundMany, load: createMany,
 		run: rounds(settled(restartAll))},
 	{name: "full-disk", what: "the disk of one broker fills up and is freed", isolated: true, prepare: smallDisks(1),
