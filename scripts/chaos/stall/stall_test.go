@@ -23,7 +23,7 @@ const (
 	waitingCPUMax = 15 * time.Millisecond
 )
 
-// allowance is what each stalled client may add to delayMax and to waitingCPUMax.
+// allowance is what each stalled client may add to delayMax, and what all of them together may add to waitingCPUMax.
 type allowance struct{ delay, cpu time.Duration }
 
 // allowances follow from the limits that the manual states in docs/internals/memory.md.
@@ -32,13 +32,15 @@ var allowances = map[string]allowance{
 	"mqtt/websocket/send-large": {delay: mqttDelay},
 	// The pool of requests has room for 13 of these messages, and a run of evictions gives each half a second.
 	"rabbitmq-http/get/send-large": {delay: time.Second / 2 / 13},
-	// A healthy push waits for one attempt of each stalled subscription, and these retry at most once a minute.
-	"pubsub/push/read-large": {delay: 200 * time.Millisecond, cpu: pushAttemptCPU / 60},
+	// A healthy push waits for one attempt of each stalled subscription, and these go on retrying.
+	"pubsub/push/read-large": {delay: 200 * time.Millisecond, cpu: pushAttemptsPerSecond * pushAttemptCPU},
 }
 
 const (
 	// mqttDelay follows from a pool of requests with room for 32 messages, each of which may take 3 s.
 	mqttDelay = 3 * time.Second / 32
+	// pushAttemptsPerSecond follows from four attempts at a time, each of which stands still for at least 0.4 s.
+	pushAttemptsPerSecond = 10
 	// pushAttemptCPU is for reading a large message twice, encoding it and connecting.
 	pushAttemptCPU = 10 * time.Millisecond
 )
@@ -81,7 +83,7 @@ func testPath(t *testing.T, p path, m manner) {
 	if err != nil || beside > 3*alone+delayMax+clients*allowed.delay {
 		t.Errorf("%s: a healthy client took %v, and %v alone; its error: %v", stalled, beside, alone, err)
 	}
-	waiting := c.awaitRest(stalled, idle+clients*allowed.cpu)
+	waiting := c.awaitRest(stalled, idle+allowed.cpu)
 	c.checkMemory(stalled, samples)
 	t.Logf("CPU time per second: %v, idle %v; a healthy client took %v, alone %v", waiting, idle, beside, alone)
 }
