@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flotilla-log/flotilla/broker/api"
+	"github.com/flotilla-log/flotilla/broker/internal/base/buggify"
 	"github.com/flotilla-log/flotilla/proto/record/recordtest"
 )
 
@@ -323,8 +325,11 @@ func TestStalledRequest(t *testing.T) {
 
 // A client that does not take its answers is cut off, and its memory given back.
 func TestClientThatDoesNotRead(t *testing.T) {
+	t.Cleanup(buggify.Suspend()) // a fetch that waits for memory beyond the short timeout is answered without records
 	f := newFake()
 	f.lends = true
+	var fetched atomic.Bool
+	f.meanwhile = func() { fetched.Store(true) }
 	for range 40 {
 		_, _ = f.Append(context.Background(),
 			api.AppendRequest{TopicPartition: api.TopicPartition{Topic: "orders"}, Batch: batch(t, strings.Repeat("x", 1<<20))})
@@ -335,7 +340,7 @@ func TestClientThatDoesNotRead(t *testing.T) {
 	req := fetchRequest(12, 0, 0, 0)
 	req.MaxBytes, req.Topics[0].Partitions[0].PartitionMaxBytes = 32<<20, 32<<20
 	w.send(req, 1)
-	eventually(t, func() bool { return len(s.Clients()) == 0 && f.lent.Load() == 0 })
+	eventually(t, func() bool { return fetched.Load() && len(s.Clients()) == 0 && f.lent.Load() == 0 })
 	if !s.front.Memory.TryAcquire(s.opts.MaxRequestBytes) {
 		t.Error("memory was not given back")
 	}
