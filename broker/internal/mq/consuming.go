@@ -92,6 +92,9 @@ type Consumer interface {
 	Drain(done func())
 	// Cancel returns when no more deliveries follow, and an auto-delete queue that it leaves unused is deleted.
 	Cancel(context.Context) error
+	// CancelForClose is Cancel for a caller that settles all messages of the consumer right afterwards. An exclusive
+	// consumer has no successor until then, so that the successor gets the messages in order.
+	CancelForClose(context.Context) error
 }
 
 // Token identifies one delivery within its queue.

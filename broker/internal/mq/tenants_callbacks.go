@@ -51,3 +51,7 @@ func (c localConsumer) Written(bytes int)                 { c.next.Written(bytes
 func (c localConsumer) SetPrefetch(n int)                 { c.next.SetPrefetch(n) }
 func (c localConsumer) Allow(total int64)                 { c.next.Allow(total) }
 func (c localConsumer) Drain(done func())                 { c.next.Drain(done) }
+
+func (c localConsumer) CancelForClose(ctx context.Context) error {
+	return c.key.LocalError(c.next.CancelForClose(ctx))
+}

@@ -167,7 +167,7 @@ func (ch *channel) release() error {
 		ch.discardTx()
 	}
 	for _, k := range ch.consumers {
-		if err := k.cancel(); err != nil {
+		if err := k.close(); err != nil {
 			return err
 		}
 	}

@@ -89,6 +89,16 @@ func (k *consumer) cancel() error {
 	return k.channel.conn.complete(k.source.Cancel)
 }
 
+// close cancels the consumer of a channel that then requeues its messages. Without acknowledgements, a message is
+// settled only when it has been written, which a stalled client can delay.
+func (k *consumer) close() error {
+	if k.noAck {
+		return k.cancel()
+	}
+	defer k.stop()
+	return k.channel.conn.complete(k.source.CancelForClose)
+}
+
 // stop removes the consumer from its channel. The client can still settle what it has received.
 func (k *consumer) stop() {
 	ch := k.channel

@@ -99,6 +99,8 @@ func (h fakeHandle) SetPrefetch(n int)               { h.b.prefetch.Store(int64(
 func (h fakeHandle) Close()                          { h.b.connections.Add(-1) }
 func (h fakeHandle) Written(n int)                   { h.b.unwritten.Add(int64(-n)) }
 
+func (fakeHandle) CancelForClose(context.Context) error { return nil }
+
 func (h fakeHandle) Settle(verb mq.Verb, tokens ...mq.Token) {
 	if verb == mq.Ack {
 		h.b.acked.Add(int64(len(tokens)))

@@ -96,6 +96,9 @@ func (a *attachment) handle(f *frame) {
 	case f.kind == kindCancel:
 		h.end(m)
 		h.cancelled = append(h.cancelled, m)
+		if f.active && len(m.held) > 0 {
+			h.closing = m
+		}
 	case f.kind == kindPrefetch:
 		m.info.Prefetch = int(min(f.number, prefetchMax))
 		h.refresh(m)

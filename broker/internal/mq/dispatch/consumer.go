@@ -21,6 +21,7 @@ type consumer struct {
 	phase    phase
 	rank     uint64
 	muted    bool // the receiver gets no more calls
+	closing  bool // it is exclusive, and the settlements of all its messages follow its cancellation
 
 	answered chan struct{} // closed when refusal and got are set
 	refusal  *mq.Error
@@ -279,6 +280,18 @@ func (c *consumer) Cancel(ctx context.Context) error {
 	return c.awaitEnd(ctx)
 }
 
+// CancelForClose implements mq.Consumer.
+func (c *consumer) CancelForClose(ctx context.Context) error {
+	if m := c.unlessMerged(c.markClosing); m != nil {
+		for _, part := range m.consumers() {
+			part.locked(part.markClosing)
+		}
+	}
+	return c.Cancel(ctx)
+}
+
+func (c *consumer) markClosing() { c.closing = c.info.Exclusive }
+
 func (c *consumer) awaitEnd(ctx context.Context) error {
 	err := c.p.d.await(ctx, c.done)
 	c.p.notifying(func() { c.muted = c.muted || err != nil }) // also waits for a delivery in progress
@@ -290,13 +303,18 @@ func (c *consumer) cancel() { c.locked(c.sendCancel) }
 func (c *consumer) sendCancel() {
 	if c.phase != ended && c.phase != cancelling {
 		c.phase = cancelling
-		c.p.send(frame{kind: kindCancel, consumer: c.id})
+		c.p.send(c.cancellation())
 	}
+}
+
+func (c *consumer) cancellation() frame {
+	return frame{kind: kindCancel, consumer: c.id, active: c.closing}
 }
 
 // release cancels the consumer and gives up its messages.
 func (c *consumer) release(verb mq.Verb) {
 	c.muted = true
+	c.markClosing()
 	c.sendCancel()
 	c.sendSettlement(verb, slices.Collect(maps.Keys(c.held)))
 	c.held = nil

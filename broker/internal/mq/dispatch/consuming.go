@@ -155,6 +155,9 @@ func (d *Dispatcher) add(q *mq.Queue, c *consumer) {
 // Release implements mq.Homes. It waits up to releaseWait, so that the client's next connection sees the outcome.
 func (d *Dispatcher) Release(owner mq.Owner) {
 	consumers := d.ownedBy(owner)
+	for _, c := range consumers {
+		c.locked(c.markClosing)
+	}
 	for _, c := range consumers { // first, or they would get each other's messages
 		if !c.endsLast() {
 			c.cancel()

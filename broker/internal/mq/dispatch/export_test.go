@@ -30,3 +30,12 @@ func WrapStores(of mq.Consumer, wrap func(mq.Store) mq.Store) {
 		return wrap(store), nil
 	}
 }
+
+// HasJoiner reports whether a consumer waits for its admission to a part of a queue. The other consumer must be at the
+// broker of that part's home.
+func HasJoiner(other mq.Consumer, part int32) (waits bool) {
+	p := other.(*consumer).p
+	h := lookup(p.d, p.d.homes, p.queue.Part(part).ID)
+	h.do(func() { waits = len(h.joiners) > 0 })
+	return waits
+}

@@ -11,7 +11,7 @@ type kind uint8
 const (
 	kindAttach   kind = iota + 1 // term, registrations, settlements: all that the proxy knows
 	kindRegister                 // registrations
-	kindCancel                   // consumer
+	kindCancel                   // consumer, active (consumer.closing)
 	kindSettle                   // settlements
 	kindWindow                   // consumer, number (bytes written), window
 	kindDetach                   // the proxy holds nothing

@@ -203,11 +203,11 @@ func (m *merger) fail(reason string) {
 	m.stop(reason)
 	for _, c := range m.consumers() {
 		c.locked(func() {
-			c.sendCancel()
 			if strings.HasPrefix(reason, mq.TimedOut) && len(c.held) > 0 {
 				c.revoked = true
 				c.release(mq.Requeue)
 			}
+			c.sendCancel()
 		})
 	}
 }

@@ -108,6 +108,11 @@ func (p *proxy) attach(l *link) {
 		f.registrations = append(f.registrations, p.consumers[id].registration())
 	}
 	p.send(f)
+	for _, r := range f.registrations {
+		if c := p.consumers[r.id]; c.closing && c.phase == cancelling {
+			p.send(c.cancellation()) // a registration does not say that the consumer is closing
+		}
+	}
 }
 
 func (p *proxy) findHome() {

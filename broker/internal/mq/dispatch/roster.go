@@ -59,14 +59,20 @@ type roster struct {
 	history   history
 	version   uint64 // changes when a new plan may accept messages that the last one refused
 
+	closing *member // an exclusive consumer that has ended, and is about to settle the messages that it holds
+
 	active    *member   // the single active consumer; it may have ended
 	resigned  time.Time // when active ended
 	outranked bool      // active gives way to a higher priority when it has settled its messages
 }
 
-// admit registers new consumers. A new home first has to know that no broker has an exclusive consumer.
+// admit registers new consumers. A new home first has to know that no broker has an exclusive consumer. The messages
+// of one that is closing have to be back in the queue, or later ones would overtake them.
 func (h *home) admit() {
-	if len(h.joiners) == 0 || h.recovering() && h.consumers == 0 || h.removing || !h.markConsumed() {
+	if h.closing != nil && len(h.closing.held) == 0 {
+		h.closing = nil
+	}
+	if len(h.joiners) == 0 || h.recovering() && h.consumers == 0 || h.closing != nil || h.removing || !h.markConsumed() {
 		return
 	}
 	for _, m := range h.joiners {

@@ -338,6 +338,9 @@ func (c *consumer) Cancel(ctx context.Context) error {
 	}
 }
 
+// CancelForClose implements mq.Consumer. A stream requeues nothing.
+func (c *consumer) CancelForClose(ctx context.Context) error { return c.Cancel(ctx) }
+
 // release ends the consumer of a connection that writes nothing more.
 func (c *consumer) release() {
 	c.stop(nil)
