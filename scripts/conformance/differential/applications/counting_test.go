@@ -79,6 +79,7 @@ func TestWorseThanKafka(t *testing.T) {
 		{operation: "add-partitions", lost: 1},
 		{operation: "reassign", client: "kafka-python-2"},
 		{operation: "kill-leader", client: "other", lost: 1},
+		{operation: "restart-all", client: "kafka-go", crashes: 1},
 	}
 	for _, c := range []struct {
 		result
@@ -95,6 +96,8 @@ func TestWorseThanKafka(t *testing.T) {
 		{result{operation: "kill-leader", wait: 90 * time.Second}, []string{"wait: 90.0 s, and 70.0 s on Kafka"}},
 		{result{operation: "reassign", client: "kafka-python-2", reread: 2}, nil},
 		{result{operation: "reassign", client: "kafka-python-2", reread: 3}, []string{"reread: 3, and none on Kafka"}},
+		{result{operation: "restart-all", client: "kafka-go", crashes: 1, unread: 1}, nil},
+		{result{operation: "restart-all", client: "kafka-go", unread: 1}, []string{"unread: 1, and none on Kafka"}},
 		{result{operation: "add-partitions", reread: 1}, []string{"reread: 1, and none on Kafka"}},
 		{result{operation: "reassign"}, []string{"Kafka has no recorded result"}},
 	} {

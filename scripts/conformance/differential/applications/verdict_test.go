@@ -54,6 +54,8 @@ func (r result) tolerates(name string, kafka result) bool {
 	case "crashes": // a new partition has no leader at first, and is not part of an open transaction
 		return r.operation == "add-partitions" && r.client == "kafka-go" ||
 			r.operation == "recreate-topic" && r.client == "kafka-python-3"
+	case "unread": // kafka-go's ReadMessage drops its record when the commit fails, although that may have been stored
+		return r.client == "kafka-go" && r.movesLeaders() && r.unread <= r.crashes
 	case "duplicates": // with acks=1, Kafka loses the record that a client repeats here
 		return kafka.lost > 0 && r.movesLeaders()
 	case "reread": // kafka-python 2 can send one fetch twice, and a response has one or two records here
