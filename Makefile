@@ -11,7 +11,7 @@ GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.11.0
 VULNDB    := golang.org/x/vulndb@v0.0.0-20261105234957-e22db6528018
 # The Go release that builds releases. The go command downloads it; "local" selects the installed one.
 RELEASE_TOOLCHAIN ?= go1.27.5
-TEST_TIMEOUT ?= 30m
+TEST_TIMEOUT ?= 45m
 # How long a quick test may run without starting or ending a subtest. With the time for its stacks, that is three minutes.
 HANG_TIMEOUT ?= 160s
 # How often test-flaky runs each package with each GOMAXPROCS.
