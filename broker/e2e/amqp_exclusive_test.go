@@ -87,3 +87,38 @@ func TestAMQPExclusiveConsumersTakeOverInOrder(t *testing.T) {
 		workers.Wait()
 	}
 }
+
+// The closing channel also consumes a queue whose only replica is down, so the close itself does not end.
+func TestAMQPExclusiveSuccessorWaitsForNoOtherQueue(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Options{AMQP: true})
+	c.CreateTopic("down", 1, 1, "queue", "true")
+	victim := c.Leader("down", 0)
+	owner, successor := dialConfirming(t, c, victim%3+1), dialConfirming(t, c, victim%3+1)
+	_, err := owner.QueueDeclare("healthy", false, false, false, false, nil)
+	owner.ok(err)
+	owner.send("healthy", "+++", "0", "1", "2")
+	owner.ok(owner.Qos(1, 0, false))
+	_, err = owner.Consume("down", "", false, false, false, false, nil)
+	owner.ok(err)
+	held, err := owner.Consume("healthy", "", false, true, false, false, nil)
+	owner.ok(err)
+	<-held
+	c.Crash(victim)
+	var closed atomic.Bool
+	go func() {
+		_ = owner.Close() // fails when the broker gives up, or when the test ends
+		closed.Store(true)
+	}()
+	var deliveries <-chan amqp.Delivery
+	c.Eventually("the successor is admitted", func() error {
+		ch, err := successor.conn.Channel()
+		if err == nil {
+			deliveries, err = ch.Consume("healthy", "", false, true, false, false, nil)
+		}
+		return err
+	})
+	if d := <-deliveries; string(d.Body) != "0" || closed.Load() {
+		t.Errorf("the successor began with message %q; it has waited for the other queue: %t", d.Body, closed.Load())
+	}
+}

@@ -167,7 +167,16 @@ func (ch *channel) release() error {
 		ch.discardTx()
 	}
 	for _, k := range ch.consumers {
-		if err := k.close(); err != nil {
+		// Without acknowledgements, a message is settled when it has been written, which a stalled client can delay.
+		if !k.exclusive || k.noAck {
+			continue
+		}
+		if err := k.handOver(); err != nil {
+			return err
+		}
+	}
+	for _, k := range ch.consumers {
+		if err := k.cancel(); err != nil {
 			return err
 		}
 	}

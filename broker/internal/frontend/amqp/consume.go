@@ -44,7 +44,7 @@ func (ch *channel) consume(r *mq.Reader) error {
 	}
 	ch.adjustment.reset()
 	k := &consumer{channel: ch, tag: tag, queue: name.Name, noAck: noAck, prefetch: ch.consumerPrefetch,
-		firstPrefetch: ch.consumerPrefetch}
+		firstPrefetch: ch.consumerPrefetch, exclusive: exclusive}
 	source, err := invoke(c, mq.OpConsume, mq.Consuming.Consume, mq.Consume{Queue: name, Receiver: k, Stream: stream,
 		Reserve: c.OutputReserver(),
 		ConsumerInfo: mq.ConsumerInfo{

@@ -11,6 +11,7 @@ type consumer struct {
 	channel    *channel
 	tag, queue string
 	noAck      bool
+	exclusive  bool
 
 	prefetch, firstPrefetch int // now, and at basic.consume
 
@@ -89,14 +90,16 @@ func (k *consumer) cancel() error {
 	return k.channel.conn.complete(k.source.Cancel)
 }
 
-// close cancels the consumer of a channel that then requeues its messages. Without acknowledgements, a message is
-// settled only when it has been written, which a stalled client can delay.
-func (k *consumer) close() error {
-	if k.noAck {
-		return k.cancel()
-	}
-	defer k.stop()
-	return k.channel.conn.complete(k.source.CancelForClose)
+// handOver ends an exclusive consumer whose channel closes. Its successor waits for the messages, so they are requeued
+// before the channel turns to other queues, which may be unavailable.
+func (k *consumer) handOver() error {
+	ch := k.channel
+	err := ch.conn.complete(k.source.CancelForClose)
+	k.stop()
+	var held []unacked
+	ch.conn.locked(func() { held = ch.unacked.takeOf(k.source, mq.Requeue) })
+	ch.settle(held)
+	return err
 }
 
 // stop removes the consumer from its channel. The client can still settle what it has received.

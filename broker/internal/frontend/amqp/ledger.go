@@ -61,6 +61,20 @@ func (l *ledger) take(dst []unacked, tag uint64, multiple bool, verb mq.Verb) (_
 	return dst, true
 }
 
+// takeOf removes all deliveries of one consumer.
+func (l *ledger) takeOf(settler mq.Settler, verb mq.Verb) (taken []unacked) {
+	for i := range l.entries {
+		if u := &l.entries[i]; u.settler == settler {
+			u.verb = verb
+			taken = append(taken, *u)
+			u.settler = nil
+			l.live--
+		}
+	}
+	l.compact()
+	return taken
+}
+
 func (l *ledger) compact() {
 	l.entries, l.head = slices.DeleteFunc(l.entries, func(u unacked) bool { return u.settler == nil }), 0
 	if len(l.entries) == 0 {
