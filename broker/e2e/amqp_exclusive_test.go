@@ -98,6 +98,7 @@ func TestAMQPExclusiveSuccessorWaitsForNoOtherQueue(t *testing.T) {
 	_, err := owner.QueueDeclare("healthy", false, false, false, false, nil)
 	owner.ok(err)
 	owner.send("healthy", "+++", "0", "1", "2")
+	owner.expect("healthy", "0") // a get, which the channel also holds
 	owner.ok(owner.Qos(1, 0, false))
 	_, err = owner.Consume("down", "", false, false, false, false, nil)
 	owner.ok(err)
@@ -118,7 +119,11 @@ func TestAMQPExclusiveSuccessorWaitsForNoOtherQueue(t *testing.T) {
 		}
 		return err
 	})
-	if d := <-deliveries; string(d.Body) != "0" || closed.Load() {
-		t.Errorf("the successor began with message %q; it has waited for the other queue: %t", d.Body, closed.Load())
+	first, second := <-deliveries, <-deliveries
+	if string(first.Body) != "0" || string(second.Body) != "1" {
+		t.Errorf("the successor began with the messages %q and %q", first.Body, second.Body)
+	}
+	if closed.Load() {
+		t.Error("the successor has waited for the other queue")
 	}
 }

@@ -46,7 +46,7 @@ func (k *consumer) push(deliveries []mq.Delivery) []mq.Delivery {
 			return deliveries[i:]
 		}
 		if ch.lastTag++; !k.noAck {
-			ch.unacked.add(unacked{tag: ch.lastTag, token: d.Token, settler: k.source, pushed: true})
+			ch.unacked.add(unacked{tag: ch.lastTag, token: d.Token, queue: k.queue, settler: k.source, pushed: true})
 		}
 		ch.conn.push(output{consumer: k, channel: ch.id, tag: ch.lastTag, Delivery: d})
 	}
@@ -90,15 +90,15 @@ func (k *consumer) cancel() error {
 	return k.channel.conn.complete(k.source.Cancel)
 }
 
-// handOver ends an exclusive consumer whose channel closes. Its successor waits for the messages, so they are requeued
-// before the channel turns to other queues, which may be unavailable.
+// handOver ends an exclusive consumer whose channel closes. Its successor waits for the consumer's messages, so they
+// are requeued before the channel turns to other queues, which may be unavailable. It does not wait for those of gets
+// and of cancelled consumers, so these are requeued while the consumer still excludes it.
 func (k *consumer) handOver() error {
 	ch := k.channel
+	ch.requeueIf(func(u unacked) bool { return u.queue == k.queue && u.settler != k.source })
 	err := ch.conn.complete(k.source.CancelForClose)
 	k.stop()
-	var held []unacked
-	ch.conn.locked(func() { held = ch.unacked.takeOf(k.source, mq.Requeue) })
-	ch.settle(held)
+	ch.requeueIf(func(u unacked) bool { return u.settler == k.source })
 	return err
 }
 

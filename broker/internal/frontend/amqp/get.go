@@ -33,7 +33,7 @@ func (ch *channel) get(r *mq.Reader) error {
 	if err != nil || got.Message == nil {
 		return ch.reply(err, false, ch.method(basicGetEmpty).short(""))
 	}
-	if ch.sendGot(got, noAck); memory == nil {
+	if ch.sendGot(name.Name, got, noAck); memory == nil {
 		return nil
 	}
 	memory.Leave(int64(got.Size))
@@ -41,7 +41,7 @@ func (ch *channel) get(r *mq.Reader) error {
 	return c.awaitWriter(server.SmallRequest)
 }
 
-func (ch *channel) sendGot(got mq.Got, noAck bool) {
+func (ch *channel) sendGot(queue string, got mq.Got, noAck bool) {
 	c := ch.conn
 	kind := rate.Got
 	if noAck {
@@ -52,7 +52,7 @@ func (ch *channel) sendGot(got mq.Got, noAck bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if ch.lastTag++; !noAck {
-		ch.unacked.add(unacked{tag: ch.lastTag, token: got.Token, settler: got.Settler})
+		ch.unacked.add(unacked{tag: ch.lastTag, token: got.Token, queue: queue, settler: got.Settler})
 	}
 	answer := ch.method(basicGetOK).uint64(ch.lastTag).bit(got.Count > 1).
 		short(got.Message.Exchange).short(got.Message.RoutingKey).count(got.Ready)

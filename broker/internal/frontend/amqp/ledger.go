@@ -11,6 +11,7 @@ import (
 type unacked struct {
 	tag     uint64
 	token   mq.Token
+	queue   string
 	settler mq.Settler // nil in a ledger's entry that was taken
 	verb    mq.Verb    // set when it is taken
 	pushed  bool       // it went to a consumer, so it counts against the channel's prefetch limit
@@ -61,10 +62,10 @@ func (l *ledger) take(dst []unacked, tag uint64, multiple bool, verb mq.Verb) (_
 	return dst, true
 }
 
-// takeOf removes all deliveries of one consumer.
-func (l *ledger) takeOf(settler mq.Settler, verb mq.Verb) (taken []unacked) {
+// takeIf removes the chosen deliveries.
+func (l *ledger) takeIf(chosen func(unacked) bool, verb mq.Verb) (taken []unacked) {
 	for i := range l.entries {
-		if u := &l.entries[i]; u.settler == settler {
+		if u := &l.entries[i]; u.settler != nil && chosen(*u) {
 			u.verb = verb
 			taken = append(taken, *u)
 			u.settler = nil

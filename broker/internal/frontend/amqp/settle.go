@@ -79,6 +79,12 @@ func (ch *channel) settle(taken []unacked) {
 	}
 }
 
+func (ch *channel) requeueIf(chosen func(unacked) bool) {
+	var taken []unacked
+	ch.conn.locked(func() { taken = ch.unacked.takeIf(chosen, mq.Requeue) })
+	ch.settle(taken)
+}
+
 // requeueAll requeues the unacknowledged deliveries. With answer, it sends basic.recover-ok behind the last of them.
 func (ch *channel) requeueAll(answer bool) {
 	var all []unacked
