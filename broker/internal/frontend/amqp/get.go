@@ -33,7 +33,8 @@ func (ch *channel) get(r *mq.Reader) error {
 	if err != nil || got.Message == nil {
 		return ch.reply(err, false, ch.method(basicGetEmpty).short(""))
 	}
-	if ch.sendGot(name.Name, got, noAck); memory == nil {
+	ch.sendGot(name.Name, got, noAck)
+	if memory == nil {
 		return nil
 	}
 	memory.Leave(int64(got.Size))
