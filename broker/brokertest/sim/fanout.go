@@ -22,7 +22,7 @@ const (
 //
 //   - A subscription delivers each message that was acknowledged after it began and matches its filter.
 //   - It delivers no message that does not match, was aborted, or was accepted before.
-//   - In the end no subscription has a backlog or holds back retention.
+//   - In the end no subscription has a backlog. Unless a clock has jumped, none holds back retention.
 type fanOut struct {
 	backlogs
 	filtered []*filtered
@@ -96,7 +96,9 @@ func (f *fanOut) work() {
 			f.retry(func(ctx context.Context) error { return f.empty(ctx, s) })
 		}
 	}
-	f.retry(f.released)
+	if !f.r.plan.clockJumps() { // retention takes the age of records from the leader's clock
+		f.retry(f.released)
+	}
 }
 
 func (f *fanOut) setFilter(s *filtered) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -150,11 +149,10 @@ func (r *run) publishOnce(topic string) {
 // loseDevices keeps a few connections open, so that some are on a broker when it dies.
 func (r *run) loseDevices() {
 	var open []*device
-	clockJumps := slices.ContainsFunc(r.plan.Steps, func(s Step) bool { return s.Fault == "clock" })
 	for n := 1; r.mqttGoesOn(150*milli, n); n++ {
 		d := newDevice(fmt.Sprint("lost-", n), uint32(n%3))
 		d.request.Will, d.request.WillDelay = new(numberedMessage(willsTopic, n, 2, false)), uint32(n%2)
-		if clockJumps { // a delay that begins on a clock that is ahead would outlast the run
+		if r.plan.clockJumps() { // a delay that begins on a clock that is ahead would outlast the run
 			d.request.WillDelay = 0
 		}
 		ctx, cancel := context.WithTimeout(r.work.ctx, 2*time.Second)

@@ -196,6 +196,11 @@ func (p Plan) startWithin() time.Duration {
 	return within
 }
 
+// clockJumps reports whether a fault sets a broker's wall clock.
+func (p Plan) clockJumps() bool {
+	return slices.ContainsFunc(p.Steps, func(s Step) bool { return s.Fault == "clock" })
+}
+
 func (p Plan) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "seed %d, %d brokers, a record every %s, syncs of %d to %d ms\n", p.Seed, p.Founders, p.Pace,
@@ -377,7 +382,7 @@ func Random(seed uint64) Plan {
 	p := random(seed)
 	p.Copies, p.Jobs, p.Table = seed%3 == 0, seed%3 == 1, seed%3 == 2
 	p.Extra = map[uint64]working.Extra{4: working.Duplicates, 7: working.Purges}[seed%9]
-	if seed%100 >= 75 && !slices.ContainsFunc(p.Steps, func(s Step) bool { return s.Fault == "clock" }) {
+	if seed%100 >= 75 && !p.clockJumps() {
 		p.Retention = true
 		moved := strings.NewReplacer("events/0", "aged/0", "events/1", "sized/0", "trimmed/0", "aged-table/0")
 		for i, s := range p.Steps {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -78,14 +77,13 @@ func (r *run) updatePulsarTable(b api.Broker, n int) {
 }
 
 func (r *run) endPulsarPolicies() error {
-	clockJumps := slices.ContainsFunc(r.plan.Steps, func(s Step) bool { return s.Fault == "clock" })
 	return r.eventually(groupWithin, func(ctx context.Context) error {
 		b := r.running()
 		if b == nil || !r.pulsar.policies.stopped.Load() {
 			return errors.New("an append has not returned")
 		}
 		stats, err := pulsar.Describe(ctx, b, pulsarTable)
-		if err != nil || len(stats.Subscriptions) != 2 || stats.Subscriptions[1].Backlog > 0 && !clockJumps {
+		if err != nil || len(stats.Subscriptions) != 2 || stats.Subscriptions[1].Backlog > 0 && !r.plan.clockJumps() {
 			return errors.Join(err, fmt.Errorf("the TTL has left %+v", stats.Subscriptions))
 		}
 		for _, m := range r.c.Members() {
