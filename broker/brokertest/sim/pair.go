@@ -37,7 +37,7 @@ type Outcome struct {
 	Erratic bool
 	// Losses has the time at which each loss was noticed, by a description that is the same in all runs.
 	Losses map[string]time.Duration
-	// Expired has the losses that follow from the expiry of a sick broker's MQTT lease after its whole time.
+	// Expired has the losses that follow from the expiry of a sick broker's lease after its whole time.
 	Expired []string
 	// Writes has the times of the acknowledgements, by partition.
 	Writes map[string][]time.Duration
@@ -54,6 +54,7 @@ type harm struct {
 	outage   bool // what is a partition
 	from, to time.Duration
 	leader   api.BrokerID // who led the partition, if the outage began with the second fault; else 0
+	expired  int          // the length of Outcome.Expired, if the loss is among them; else 0
 }
 
 func (h harm) String() string {
@@ -72,10 +73,14 @@ func recurs(first, again []harm) bool {
 
 func (o *Outcome) harms() (all []harm) {
 	for _, what := range slices.Sorted(maps.Keys(o.Losses)) {
-		if o.Erratic && slices.Contains(o.Expired, what) {
-			continue // chance decides whether a renewal gets through in time, with and without the automation
+		h := harm{what: what, from: o.Losses[what]}
+		if slices.Contains(o.Expired, what) {
+			if o.Erratic {
+				continue // chance decides whether a renewal gets through in time, with and without the automation
+			}
+			h.expired = len(o.Expired)
 		}
-		all = append(all, harm{what: what, from: o.Losses[what]})
+		all = append(all, h)
 	}
 	for _, partition := range slices.Sorted(maps.Keys(o.Writes)) {
 		var last time.Duration
@@ -97,7 +102,8 @@ func (o *Outcome) harms() (all []harm) {
 func (o *Outcome) shares(h harm) bool {
 	if !h.outage {
 		_, lost := o.Losses[h.what]
-		return lost
+		// The broker that leads the leases keeps its own for longer, so a moved leadership changes whose lease expires.
+		return lost || h.expired > 0 && len(o.Expired) >= h.expired
 	}
 	asLong := func(own harm) bool {
 		return own.what == h.what && own.to-own.from+outageMargin*writeEvery >= h.to-h.from

@@ -113,6 +113,13 @@ func TestVerdictOfAPair(t *testing.T) {
 	expired := func(erratic bool, what string) *Outcome {
 		return &Outcome{Losses: will.Losses, Erratic: erratic, Expired: []string{what}}
 	}
+	leases := func(all ...string) *Outcome {
+		o := &Outcome{Losses: map[string]time.Duration{}, Expired: all}
+		for _, what := range all {
+			o.Losses[what] = second
+		}
+		return o
+	}
 	// twoFaults has a second fault at 30 s. Broker 3 then leads the partition q.
 	twoFaults := func(p, q *Outcome, leaderOfP api.BrokerID) *Outcome {
 		return &Outcome{Observed: time.Minute, Second: 30 * second,
@@ -135,6 +142,9 @@ func TestVerdictOfAPair(t *testing.T) {
 		{"a lease that expires under an erratic fault", runs{expired(true, "will")}, runs{none}, "ok"},
 		{"the same under a steady fault", runs{expired(false, "will")}, runs{none}, "FAIL"},
 		{"another loss beside such a lease", runs{expired(true, "client")}, runs{none}, "FAIL"},
+		{"the lease of another sick broker", runs{leases("1", "2")}, runs{leases("1", "3")}, "ok"},
+		{"one more lease", runs{leases("1", "2")}, runs{leases("3")}, "FAIL"},
+		{"a loss in place of a lease", runs{will}, runs{leases("3")}, "FAIL"},
 		{"an election", runs{outage(5, 11)}, runs{none}, "ok"},
 		{"a slightly longer outage", runs{outage(0, 35)}, runs{outage(1, 30)}, "ok"},
 		{"a much longer outage", runs{outage(0, 45)}, runs{outage(1, 30)}, "FAIL"},

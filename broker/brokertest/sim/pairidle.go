@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -30,9 +31,9 @@ const (
 	exclusiveMessages = 3
 	// willWithin is longer than any lease.
 	willWithin = time.Minute
-	// mqttLeaseMin is the earliest that a fault lets an MQTT lease expire. The manual gives it 20 s from the last
-	// renewal, which may have come 1 s before the fault.
-	mqttLeaseMin = 20*second - second
+	// A fault lets a lease expire after these times at the earliest. The manual counts from the last renewal, which may
+	// have come 1 s before the fault.
+	amqpLeaseMin, mqttLeaseMin = 15*second - second, 20*second - second
 )
 
 type idleQueue struct {
@@ -47,6 +48,10 @@ func disconnected(kind string, n *Node) string {
 
 func willPublished(n *Node) string {
 	return fmt.Sprintf("the will on broker %d had been published", n.ID)
+}
+
+func queueLost(n *Node) string {
+	return fmt.Sprintf("the exclusive queue on broker %d had lost confirmed messages", n.ID)
 }
 
 func willTopic(n *Node) string { return fmt.Sprint("probed/wills/", n.ID) }
@@ -98,6 +103,9 @@ func (o *observer) connectAMQP(n *Node, kind string) (*amqp.Channel, error) {
 	closed := ch.NotifyClose(make(chan *amqp.Error, 1))
 	o.wg.Go(func() {
 		cause := <-closed
+		if cause != nil && strings.Contains(cause.Reason, "lost contact with its cluster") {
+			o.noteExpiry(kind, n, amqpLeaseMin)
+		}
 		o.lose(disconnected(kind, n), time.Now(), cause)
 	})
 	return ch, nil
@@ -125,8 +133,7 @@ func (o *observer) checkQueues() {
 		for i := range exclusiveMessages {
 			got, _, err := q.channel.Get(q.name, true)
 			if string(got.Body) != fmt.Sprint(i) {
-				what := fmt.Sprintf("the exclusive queue on broker %d had lost confirmed messages", q.home.ID)
-				o.lose(what, time.Now(), err)
+				o.lose(queueLost(q.home), time.Now(), err)
 				break
 			}
 			o.r.checked("messages of exclusive queues", 1)
@@ -144,7 +151,7 @@ func (o *observer) connectMQTT(n *Node, kind string, will *paho.WillMessage) (*p
 		OnClientError: func(err error) { lose(err) },
 		OnServerDisconnect: func(d *paho.Disconnect) {
 			if d.ReasonCode == packets.DisconnectServerBusy {
-				o.noteExpiry(kind, n)
+				o.noteExpiry(kind, n, mqttLeaseMin)
 			}
 			lose(d.Packet().Reason())
 		}})
@@ -153,17 +160,20 @@ func (o *observer) connectMQTT(n *Node, kind string, will *paho.WillMessage) (*p
 	return c, err
 }
 
-// noteExpiry is for an MQTT client that was told of the end of its broker's lease. A broker that sends a client
-// elsewhere only closes the connection.
-func (o *observer) noteExpiry(kind string, n *Node) {
+// noteExpiry is for a client that was told of the end of its broker's lease. A broker that sends a client elsewhere
+// only closes the connection.
+func (o *observer) noteExpiry(kind string, n *Node, leaseMin time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.began.IsZero() || time.Since(o.began) < mqttLeaseMin {
+	if o.began.IsZero() || time.Since(o.began) < leaseMin {
 		return
 	}
 	o.expired[n] = append(o.expired[n], disconnected(kind, n))
-	if kind == idleWithWill {
+	switch kind {
+	case idleWithWill:
 		o.expired[n] = append(o.expired[n], willPublished(n))
+	case idleWithQueue:
+		o.expired[n] = append(o.expired[n], queueLost(n))
 	}
 }
 

@@ -35,7 +35,7 @@ type observer struct {
 	began  time.Time // zero before the fault
 	out    Outcome
 	stored map[int32][]history.Read // the acknowledged records, by partition
-	// expired has the losses that follow from the expiry of each broker's MQTT lease.
+	// expired has the losses that follow from the expiry of each broker's leases.
 	expired map[*Node][]string
 }
 
